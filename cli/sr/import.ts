@@ -32,6 +32,9 @@ export async function importDisks(args: readonly string[], terminal: Terminal): 
     printJson({ disks: disks.map((disk) => ({ ...disk })), obstacles });
     return;
   }
+  if (disks.length === 0 && isThorough) {
+    throw new Error(`there are no disks in ${from}; check the path, and whether its filesystem is mounted`);
+  }
   if (disks.length === 0) print('There are no disks.');
   else for (const line of formatTable(columns, disks, terminal)) print(line);
   if (!flags.has('yes')) {

@@ -94,7 +94,7 @@ export async function checkCopy(
  * Opens an image to be copied.
  *
  * @param chain from the image to the root.
- * @throws PluginError as writeVhdView.
+ * @throws PluginError `ImageDamaged`; as writeVhdView.
  */
 export async function openImage(chain: readonly ForeignImage[]): Promise<OpenImage> {
   const [image, parent] = chain;
@@ -110,8 +110,21 @@ export async function openImage(chain: readonly ForeignImage[]): Promise<OpenIma
   const close = (): void => view?.close();
   if (format === 'raw') return { file, whole: data, alone: data, [Symbol.dispose]: close };
   const node = { driver: 'qcow2', file: data };
+  if (format === 'qcow2' && statSync(file).isFile()) await requireWhole(file, { ...node, backing: null });
   const backing = parent === undefined ? null : below(chain.slice(1));
   return { file, whole: { ...node, backing }, alone: { ...node, backing: null }, [Symbol.dispose]: close };
+}
+
+/** Refuses a truncated qcow2 file. QEMU reads its missing part as zeros, so the copy would compare as equal. */
+async function requireWhole(file: string, alone: BlockNode): Promise<void> {
+  // Other findings, such as wrong reference counts, do not affect reads.
+  const options = { timeout: limit, expect: [0, 1, 2, 3], diesWithUs: true };
+  const { stderr } = await qemuImg(['check', toName(alone)], file, options);
+  if (!stderr.includes('exceeding the end of the file')) return;
+  throw new PluginError(
+    'ImageDamaged',
+    `The image ${file} refers to data beyond the end of its file. Copy it again from its origin, or restore it from a backup.`,
+  );
 }
 
 /** The parents of an image. They are given explicitly, so that QEMU does not follow the paths in the headers. */

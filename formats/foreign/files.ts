@@ -7,6 +7,7 @@ import { formatOfName } from '../chain/index.ts';
 import type { ImageFormat } from '../index.ts';
 import { findDataFile } from '../qcow2/header.ts';
 import type { UnknownImage } from './image.ts';
+import { readSignature } from './signature.ts';
 
 /** Other files of SRs: records of changed blocks and of garbage collection. */
 const noImages = ['.cbtlog', '.log'];
@@ -35,20 +36,27 @@ export function listImageFiles(folder: string): {
 } {
   const own = listFiles(folder);
   const hasOwn = own.some(hasFormat);
-  const deeper = listFolders(folder, deepest).filter(({ files }) => files.some(isNamedAsDisk));
+  const folders = listFolders(folder, deepest);
+  const deeper = folders.filter(({ files }) => files?.some(mayBeDisk));
   const isTaken = (path: string): boolean => !hasOwn && dirname(path) === folder;
   const [taken, left] = [
     deeper.filter(({ path }) => isTaken(path)),
     deeper.filter(({ path }) => !isTaken(path)),
   ];
   // Sorted, because a snapshot belongs to the first disk on it. Every import must choose the same disk.
-  const paths = [...own, ...taken.flatMap(({ files }) => files)].toSorted();
+  const paths = [...own, ...taken.flatMap(({ files }) => files ?? [])].toSorted();
   const owners = new Map(paths.flatMap((path) => dataFileOf(path) ?? []));
   const images: ImageFile[] = [];
   const unknown: UnknownImage[] = left.map(({ path }) => ({
     name: relative(folder, path),
     why: 'it is a folder with images, too; import them by its path',
   }));
+  for (const { path } of folders.filter(({ files }) => files === undefined)) {
+    unknown.push({
+      name: relative(folder, path),
+      why: 'it is a folder that is too deep to be searched; import it by its path',
+    });
+  }
   for (const path of paths) {
     const format = formatOfName(path);
     const owner = owners.get(path);
@@ -57,12 +65,9 @@ export function listImageFiles(folder: string): {
     if (owner !== undefined) refuse(`it has the data of ${owner}`);
     else if (format !== undefined && found !== undefined) {
       images.push({ name: nameOf(folder, path, paths), path, format });
-    } else if (format !== undefined) {
-      const target = linkTarget(path);
-      refuse(
-        target === undefined ? 'it was removed just now' : `it is a link to ${target}, which is missing`,
-      );
-    } else if (isLikeDisk(path)) {
+    } else if (found === undefined) {
+      if (mayBeDisk(path)) refuse(whyMissing(path));
+    } else if (mayBeDisk(path) || (found.size >= smallestDisk && !isNoImage(path))) {
       const isUnknown = otherFormats.includes(extname(path).toLowerCase());
       refuse(
         isUnknown
@@ -72,6 +77,12 @@ export function listImageFiles(folder: string): {
     }
   }
   return { images, unknown };
+}
+
+function whyMissing(path: string): string {
+  const target = linkTarget(path);
+  if (target !== undefined) return `it is a link to ${target}, which is missing`;
+  return path.includes('\ufffd') ? 'its name is not in UTF-8; rename it' : 'it was removed just now';
 }
 
 /** Follows links. Undefined if the file is missing. */
@@ -91,23 +102,23 @@ function hasFormat(path: string): boolean {
 function listFiles(folder: string): readonly string[] {
   return readdirSync(folder, { withFileTypes: true }).flatMap((entry) => {
     const path = join(folder, entry.name);
-    const isFile = entry.isFile() || (entry.isSymbolicLink() && !isFolder(path));
+    const isFile = entry.isFile() || entry.isBlockDevice() || (entry.isSymbolicLink() && !isFolder(path));
     // Tools keep other hidden files here.
     const isHidden = entry.name.startsWith('._') || (entry.name.startsWith('.') && !hasFormat(path));
     return isFile && !isHidden ? [path] : [];
   });
 }
 
-/** Lists subfolders with their files. Follows links to folders only on the first level. */
+/** Lists subfolders with their files. Folders below `depth` are not read, and have no `files`. */
 function listFolders(
   folder: string,
   depth: number,
-): readonly { readonly path: string; readonly files: readonly string[] }[] {
-  if (depth === 0) return [];
+): readonly { readonly path: string; readonly files?: readonly string[] }[] {
   return readdirSync(folder, { withFileTypes: true }).flatMap((entry) => {
     const path = join(folder, entry.name);
-    const isOne = entry.isDirectory() || (depth === deepest && entry.isSymbolicLink() && isFolder(path));
+    const isOne = entry.isDirectory() || (entry.isSymbolicLink() && isFolder(path));
     if (!isOne || entry.name.startsWith('.') || entry.name === 'lost+found') return [];
+    if (depth === 0) return [{ path }];
     return [{ path, files: listFiles(path) }, ...listFolders(path, depth - 1)];
   });
 }
@@ -120,11 +131,17 @@ function isNamedAsDisk(path: string): boolean {
   return hasFormat(path) || [...otherFormats, '.img'].includes(extname(path).toLowerCase());
 }
 
-/** Whether a file may be a disk, by its name or its size. */
-function isLikeDisk(path: string): boolean {
+function isNoImage(path: string): boolean {
+  return noImages.includes(extname(path).toLowerCase());
+}
+
+/** Whether a file may be a disk. A broken link counts, because it may lead to a filesystem that is not mounted. */
+function mayBeDisk(path: string): boolean {
+  if (isNoImage(path)) return false;
   const found = findFile(path);
-  if (found?.isFile() !== true || noImages.includes(extname(path).toLowerCase())) return false;
-  return isNamedAsDisk(path) || found.size >= smallestDisk;
+  if (isNamedAsDisk(path) || found === undefined || found.isBlockDevice()) return true;
+  if (!found.isFile()) return false;
+  return (extname(path) === '' && found.size >= smallestDisk) || readSignature(path) !== undefined;
 }
 
 /** The shortest unique name of a file: without its extension, with it, or with its folder. A uuid always stands alone. */

@@ -1,6 +1,6 @@
 /** Finds the images of a file SR (ext, NFS), `<uuid>.vhd`, `.qcow2` or `.raw`, or those in another folder of disks. */
 
-import { closeSync, existsSync, openSync, readSync, realpathSync, statSync } from 'node:fs';
+import { existsSync, realpathSync, statSync } from 'node:fs';
 import { basename } from 'node:path';
 import { messageOf } from '../../src/text/error-message.ts';
 import { formatDriver } from '../index.ts';
@@ -9,6 +9,7 @@ import { readVhdHeader } from '../vhd/header.ts';
 import { type ImageFile, listImageFiles } from './files.ts';
 import { type ForeignImage, type ForeignImages, nameOfImage } from './image.ts';
 import { findParent, findVhdParent, formatOfParent } from './parent.ts';
+import { readSignature } from './signature.ts';
 import { stateOfFile } from './state.ts';
 
 /** A file that must still be read. */
@@ -81,21 +82,9 @@ function describe(
  * @throws Error whose message is a part of a sentence.
  */
 function requireNoHeader(file: string): void {
-  const begin = readFirstBytes(file, 8);
-  const format = begin.startsWith('QFI\xfb') ? 'qcow2' : begin === 'conectix' ? 'vhd' : undefined;
+  const format = readSignature(file);
   if (format === undefined) return;
   throw new Error(
     `its name says raw, and its content ${format}. Rename it to .${format}, or convert it (qemu-img convert -f raw -O qcow2) if it is raw`,
   );
-}
-
-function readFirstBytes(file: string, length: number): string {
-  const fd = openSync(file, 'r');
-  try {
-    const bytes = Buffer.alloc(length);
-    readSync(fd, bytes, 0, length, 0);
-    return bytes.toString('latin1');
-  } finally {
-    closeSync(fd);
-  }
 }

@@ -1,6 +1,6 @@
 /** Reads the images of other storage repositories, and never changes them. */
 import { realpathSync, statSync } from 'node:fs';
-import { basename, dirname } from 'node:path';
+import { basename, dirname, isAbsolute } from 'node:path';
 import { listFolder, listProcesses, programName, readText, writableFiles } from '../../src/proc.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
 import { findInFolder } from './folder.ts';
@@ -39,8 +39,16 @@ export interface ForeignPlace {
  * @throws PluginError `NoSuchPlace`.
  */
 export function openPlace(named: string): ForeignPlace {
-  const isFolder = statSync(named, { throwIfNoEntry: false })?.isDirectory() === true;
-  if (isFolder && !named.startsWith('/dev/')) {
+  // The launcher changes to /, so a relative path would name another folder than the user means.
+  if (!isAbsolute(named) && /\/|^\.\.?$/.test(named)) {
+    throw new PluginError(
+      'NoSuchPlace',
+      `${named} is a relative path. Name the folder by its absolute path.`,
+    );
+  }
+  const found = isAbsolute(named) ? statSync(named, { throwIfNoEntry: false }) : undefined;
+  const isFolder = found?.isDirectory() === true;
+  if (isFolder && dirname(named) !== '/dev') {
     const folder = realpathSync(named);
     return {
       name: folder,
@@ -49,7 +57,7 @@ export function openPlace(named: string): ForeignPlace {
       whileReadable: (_images, use) => use(),
     };
   }
-  if (statSync(named, { throwIfNoEntry: false })?.isFile() === true) {
+  if (found?.isFile() === true) {
     throw new PluginError('NoSuchPlace', `${named} is a file. Name its folder: ${dirname(named)}.`);
   }
   const group = basename(named);

@@ -1,7 +1,7 @@
 /** Makes the data of a VHD image readable for QEMU's tools, without that of its parents. */
 import { closeSync, openSync, readSync, realpathSync } from 'node:fs';
 import { setImmediate as letOthersRun } from 'node:timers/promises';
-import { listBlocks, vhdBlockSize } from './header.ts';
+import { damaged, listBlocks, vhdBlockSize } from './header.ts';
 import { unitSize, ViewWriter } from './view.ts';
 
 const sector = 512;
@@ -39,6 +39,8 @@ export async function writeVhdView(
     if (!(own instanceof VhdLayer)) throw new RangeError(`${path} is no VHD image.`);
     for (const [nth, { index, place }] of listBlocks(path).entries()) {
       if (nth % blocksAtOnce === 0) await letOthersRun();
+      // Sectors beyond the end of the file would read as zeros.
+      if (place + writtenLength(own.readBitmap(index)) > length) throw damaged(path, 'ends within its data');
       // The bitmap has one bit for each sector, so one byte for each unit.
       const places = Array.from(own.readBitmap(index), (sectors, unit) => {
         const start = unit * unitSize;
@@ -53,6 +55,17 @@ export async function writeVhdView(
   } finally {
     for (const layer of layers) layer.close();
   }
+}
+
+/** The bytes of a block up to the end of its last written sector. After a crash, a file can end there. */
+function writtenLength(bitmap: Buffer): number {
+  let count = (bitmap.findLastIndex((bits) => bits !== 0) + 1) * 8;
+  while (count > 0 && !hasSector(bitmap, count - 1)) count--;
+  return count * sector;
+}
+
+function hasSector(bitmap: Buffer, number: number): boolean {
+  return ((bitmap[number >> 3] ?? 0) & (0x80 >> (number & 7))) !== 0;
 }
 
 function readUnit(layers: readonly (VhdLayer | RawLayer)[], start: number): Buffer {
@@ -92,8 +105,7 @@ class VhdLayer {
   read(start: number, into: Buffer): boolean {
     const index = Math.floor(start / block);
     const number = (start % block) / sector;
-    const bits = this.readBitmap(index)[number >> 3] ?? 0;
-    if ((bits & (0x80 >> (number & 7))) === 0) return false;
+    if (!hasSector(this.readBitmap(index), number)) return false;
     readSync(this.#fd, into, 0, into.length, (this.#places[index] ?? 0) + (start % block));
     return true;
   }

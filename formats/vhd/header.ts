@@ -244,7 +244,7 @@ function readAt(fd: number, position: number, length: number): Buffer {
   return buffer.subarray(0, readSync(fd, buffer, 0, length, position));
 }
 
-function damaged(file: string, what: string): PluginError {
+export function damaged(file: string, what: string): PluginError {
   return new PluginError('ImageDamaged', `The image ${file} ${what}; restore it from a backup.`);
 }
 

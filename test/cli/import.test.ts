@@ -8,6 +8,7 @@ import {
   readFileSync,
   rmSync,
   symlinkSync,
+  truncateSync,
   writeFileSync,
 } from 'node:fs';
 import { join } from 'node:path';
@@ -319,6 +320,44 @@ it('disks one folder deeper are found, and those of further folders named', asyn
   expect(second.exitCode).toBe(1);
   expect(second.stdout).toContain('100: it is a folder with images, too');
   expect([...(await volumesOf(host)).keys()].sort()).toEqual(['own', 'vm-100-disk-0']);
+});
+
+it('a place without disks is no success, because it may be the wrong one', async () => {
+  const { host, folder } = await makeHost();
+  using _ = host;
+  expect(await importFrom(host, folder)).toMatchObject({
+    exitCode: 1,
+    stderr: expect.stringContaining('is mounted'),
+  });
+  expect(await importFrom(host, folder.slice(1))).toMatchObject({
+    exitCode: 1,
+    stderr: expect.stringContaining('relative path'),
+  });
+});
+
+it('names all that may be a disk and was not imported', async () => {
+  const { host, folder } = await makeHost();
+  using _ = host;
+  const at = (name: string): string => join(folder, name);
+  for (const name of ['1/2/3/4/5', 'plain', 'links', 'iso', '../other'])
+    mkdirSync(at(name), { recursive: true });
+  for (const name of ['own.raw', 'plain/disk', 'iso/debian.iso', '../other/disk.raw'])
+    writeFileSync(at(name), Buffer.alloc(MiB));
+  symlinkSync(at('../other'), at('links/other'));
+  symlinkSync(at('../not-mounted'), at('more'));
+  for (const name of ['small', 'cut.qcow2'])
+    execFileSync('qemu-img', ['create', '-q', '-f', 'qcow2', at(name), '1M']);
+  qemuIo(at('cut.qcow2'), 'write -P 1 0 1M');
+  makeVhd(
+    { file: at('short.vhd'), size: 2 * MiB, uuid: crypto.randomUUID() },
+    new Map([[4000, Buffer.alloc(512, 1)]]),
+  );
+  for (const name of ['cut.qcow2', 'short.vhd']) truncateSync(at(name), MiB);
+  const { exitCode, stdout } = await importFrom(host, folder);
+  expect(exitCode).toBe(1);
+  const named = Array.from(stdout.matchAll(/^ {2}(\S+): /gm), ([, name]) => name);
+  expect(named.sort()).toEqual(['1/2/3/4/5', 'cut', 'links/other', 'more', 'plain', 'short', 'small']);
+  expect([...(await volumesOf(host)).keys()]).toEqual(['own']);
 });
 
 it('what changes on the old SR during an import is named, and comes with the next one', async () => {
