@@ -19,6 +19,7 @@ test.each([
   ['--name a --name b', '--name is given twice'],
   ['--nme host1', "Unknown option '--nme'"],
   ['SR --name', "Option '--name <value>' argument missing"],
+  ['--rate -1', /^Option '--rate' argument is ambiguous$/],
   ['--json=yes', "Option '--json' does not take an argument"],
 ])('refuses %s', (line, message) => {
   expect(() => read(line)).toThrow(message);

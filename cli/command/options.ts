@@ -49,6 +49,6 @@ function parse(
     return parseArgs({ args: [...args], options, allowPositionals: true });
   } catch (error) {
     // Without its advice about words that begin with a dash.
-    throw new UsageError((error as Error).message.split('. ', 1)[0]);
+    throw new UsageError((error as Error).message.split(/\.\s/, 1)[0]);
   }
 }
