@@ -23,6 +23,7 @@ describe('a typed device-config', () => {
       'chappassword has an invisible character (U+00A0); type it',
     ],
     [{ provider: 'path', path: '/srv', ips: 'a' }, 'ips means nothing with provider=path'],
+    [{ provider: 'hba', chapuser: 'u' }, 'chapuser means nothing with provider=hba'],
     [{ provider: 'hba', iqns: 'iqn.x:y' }, 'iqns means nothing with provider=hba'],
   ])('is refused where something would be ignored: %j', (configuration, message) => {
     expect(() => checkTypedConfig(configuration)).toThrow(message);

@@ -37,8 +37,10 @@ const decisive = [
   'image-format',
 ];
 
+const chap = ['chapuser', 'chappassword', 'incoming_chapuser', 'incoming_chappassword'];
+
 /** Keys with free text. Text from a web page or a word processor may have invisible characters. */
-const copied = ['chapuser', 'chappassword', 'incoming_chapuser', 'incoming_chappassword', 'path'];
+const copied = [...chap, 'path'];
 const invisible = /[\p{Cc}\u00a0\u00ad\u200b\u2060\ufeff]/u;
 
 /** Keys that only other providers use. */
@@ -69,7 +71,9 @@ export function checkTypedConfig(configuration: Configuration): DeviceConfig {
       throw invalid(`${key} has ${describeCharacter(found)}; type it instead of pasting it`);
   }
   if (force !== undefined && !['true', 'false'].includes(force)) throw invalid('force must be true or false');
-  const stray = foreign[config.provider].find((key) => key in configuration);
+  // Clients send empty CHAP keys if the user has typed none. Released versions accept CHAP keys with provider=path.
+  const strayChap = config.provider === 'hba' ? chap.find((key) => configuration[key]) : undefined;
+  const stray = foreign[config.provider].find((key) => key in configuration) ?? strayChap;
   if (stray !== undefined)
     throw invalid(`${stray} means nothing with provider=${config.provider}; leave one of them out`);
   if (config.provider === 'iscsi') checkPort(configuration, config.portals);
