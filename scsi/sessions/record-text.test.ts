@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { parseRecordName } from './database.ts';
-import { checkCredentials, editRecord, isOurs, readField } from './record-text.ts';
+import { checkCredentials, editRecord, isOurs } from './record-text.ts';
 
 const check = (secret: string, user = 'host'): void => checkCredentials({ chap: { user, secret } });
 
@@ -36,7 +36,7 @@ describe('a record', () => {
   it('counts as ours until another program changes it', () => {
     const ours = editRecord(text, { 'node.startup': 'automatic' }, true);
     expect(isOurs(ours)).toBe(true);
-    expect(readField(ours, 'node.startup')).toBe('automatic');
+    expect(ours).toContain('node.startup = automatic');
     expect(isOurs(editRecord(ours, {}, false))).toBe(false);
     expect(editRecord(ours, { 'node.startup': 'automatic' }, true)).toBe(ours);
   });

@@ -44,12 +44,6 @@ export function editRecord(text: string, fields: RecordFields, ours: boolean): s
   return `${lines.join('\n')}\n`;
 }
 
-/** The value of a field; undefined if the record does not have it. */
-export function readField(text: string, name: string): string | undefined {
-  const line = text.split('\n').findLast((each) => fieldName(each) === name);
-  return line?.slice(line.indexOf('=') + 1).trim();
-}
-
 /**
  * Seconds after which I/O to a lost session fails. -1 means never, because gfs2 withdraws after an I/O error
  * and the host must be reset.

@@ -42,7 +42,6 @@ export const queryResult = record('query_result', {
   /** Formats of images, the preferred one first. Not in the IDL, but newer versions of xapi read it. */
   supported_image_formats: optional(list(string)),
 });
-export type QueryResult = TypeOf<typeof queryResult>;
 
 /** The health of an SR, with a message for people. */
 export const health = variant('health', {
@@ -91,7 +90,6 @@ export const volumeType = variant('volume_type', {
   CBT_Metadata: null,
   Data_and_CBT_Metadata: null,
 });
-export type VolumeType = TypeOf<typeof volumeType>;
 
 /** A volume. */
 export const volume = record('volume', {
@@ -121,7 +119,6 @@ export const blocklist = record('blocklist', {
   /** [start, length], in units of `blocksize`. */
   ranges: list(pair),
 });
-export type Blocklist = TypeOf<typeof blocklist>;
 
 /** The differences between two volumes. */
 export const changedBlocks = record('changed_blocks', {
@@ -177,7 +174,6 @@ export const taskState = variant('state', {
   }),
   Failed: string,
 });
-export type TaskState = TypeOf<typeof taskState>;
 
 /** A long-running task. */
 export const task = record('task', {
