@@ -43,11 +43,11 @@ export async function hasFront(qmp: Qmp): Promise<boolean> {
 }
 
 /** The nodes of a disk's images, from its own to the root. */
-export async function listChainNodes(qmp: Qmp): Promise<readonly string[]> {
+export async function listChainNodes(qmp: Qmp, served?: string): Promise<readonly string[]> {
   // QEMU 7.2 has no other command that shows the order of the chain.
   const { nodes, edges } = (await qmp.execute('x-debug-query-block-graph')) as Graph;
   const chain: string[] = [];
-  for (let next: string | undefined = await nodeToServe(qmp); next !== undefined; ) {
+  for (let next: string | undefined = served ?? (await nodeToServe(qmp)); next !== undefined; ) {
     const name: string = next;
     // While a job works on images, QEMU inserts a filter above them.
     const isImage = !name.startsWith('#') && name !== frontNode;

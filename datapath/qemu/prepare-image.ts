@@ -13,8 +13,20 @@ import { type Qmp, QmpRefusal } from './qmp.ts';
  * @throws PluginError `SwitchFailed` with QEMU's words.
  */
 export async function prepareImage(disk: LiveDisk, qmp: Qmp, path: string): Promise<PreparedImage> {
+  const node = await openImage(disk, qmp, path);
+  return {
+    switch: () => withLiveDisk(disk, (later) => switchTo(disk, later, node)),
+    abandon: () => withLiveDisk(disk, (later) => closeImage(later, node)),
+  };
+}
+
+/** Makes a disk write to the file that has the name of its image now. */
+export async function completeSwitch(disk: LiveDisk, qmp: Qmp): Promise<void> {
+  await switchTo(disk, qmp, await openImage(disk, qmp, disk.path));
+}
+
+async function openImage(disk: LiveDisk, qmp: Qmp, path: string): Promise<string> {
   const node = leafNodeName(1 + Math.max(...(await listImageNodes(qmp)).map(generationOf)));
-  const abandon = async (): Promise<void> => await withLiveDisk(disk, (later) => closeImage(later, node));
   try {
     for (const each of leafNodes(node, path, disk.io, null)) await qmp.execute('blockdev-add', each);
   } catch (error) {
@@ -22,19 +34,16 @@ export async function prepareImage(disk: LiveDisk, qmp: Qmp, path: string): Prom
     throw toFailure(disk, error);
   }
   faultPoint('live.opened');
-  return {
-    async switch() {
-      await withLiveDisk(disk, async (later) => {
-        try {
-          await later.execute('blockdev-snapshot', { node: await topNode(later), overlay: node });
-        } catch (error) {
-          throw toFailure(disk, error);
-        }
-      });
-      faultPoint('live.switched');
-    },
-    abandon,
-  };
+  return node;
+}
+
+async function switchTo(disk: LiveDisk, qmp: Qmp, node: string): Promise<void> {
+  try {
+    await qmp.execute('blockdev-snapshot', { node: await topNode(qmp), overlay: node });
+  } catch (error) {
+    throw toFailure(disk, error);
+  }
+  faultPoint('live.switched');
 }
 
 function toFailure({ path }: LiveDisk, error: unknown): unknown {

@@ -12,15 +12,18 @@ import type { Qmp } from './qmp.ts';
  * Serves a disk again after a call that died while it grew the disk. Waiting requests of the disk's users
  * then continue.
  *
+ * @returns the node that is served.
  * @throws PluginError `NbdFailed`, `CommandFailed`.
  */
-export async function serveAgain({ key, device }: ServedDisk, qmp: Qmp): Promise<void> {
-  if ((await servedNode(qmp)) === undefined) {
+export async function serveAgain({ key, device }: ServedDisk, qmp: Qmp): Promise<string> {
+  let node = await servedNode(qmp);
+  if (node === undefined) {
     rmSync(processPaths(key).mayFail, { force: true });
-    await serveNode(qmp, await nodeToServe(qmp));
+    node = await nodeToServe(qmp);
+    await serveNode(qmp, node);
     faultPoint('live-resize.served');
   }
-  if (!isGrowing(key)) return;
+  if (!isGrowing(key)) return node;
   if (device !== undefined && isDeviceConnected(device)) {
     const change = deviceChange(key, device);
     await change.reconnect(diskNode);
@@ -28,6 +31,7 @@ export async function serveAgain({ key, device }: ServedDisk, qmp: Qmp): Promise
     await change.resume();
   }
   rmSync(processPaths(key).growing, { force: true });
+  return node;
 }
 
 /** Whether a call is growing a disk, or died while it did so. */

@@ -6,13 +6,12 @@
  */
 
 import { linkSync } from 'node:fs';
-import type { PreparedImage, RunningDisk } from '../../datapath/running/index.ts';
+import type { RunningDisk } from '../../datapath/running/index.ts';
 import { formatDriver } from '../../formats/index.ts';
 import { hasOrphanedMerge, makeDiskFile, removeStaleMerges } from '../../formats/locks/index.ts';
 import { syncFile } from '../../src/atomic-file.ts';
-import { log } from '../../src/posix/log.ts';
+import { Reverter } from '../../src/call/reverter.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
-import { messageOf } from '../../src/text/error-message.ts';
 import { inTransaction } from '../catalog/database.ts';
 import { toStorageError } from '../catalog/errors.ts';
 import {
@@ -77,10 +76,9 @@ export async function addOverlayToRunningDisk(
   const file = (image: Image): string => imageFile(folder, image);
   const overlay: Image = { ...leaf, uuid: crypto.randomUUID(), parent: frozen.uuid, physicalSize: 0n };
   const added = [frozen, overlay, ...makes];
-  let prepared: PreparedImage | undefined;
-  let isRenamed = false;
-  let isSwitched = false;
+  await using reverter = new Reverter(`${what} in ${folder}`);
   try {
+    reverter.add(() => removeUnused(database, folder, added));
     inTransaction(database, () => {
       for (const image of added) addIntent(database, image);
     });
@@ -92,13 +90,20 @@ export async function addOverlayToRunningDisk(
       made.push({ ...image, physicalSize: await makeImage(folder, image, frozen) });
     }
     stopAt(call, 'made');
-    prepared = await disk.prepare?.(file(overlay));
+    const prepared = await disk.prepare?.(file(overlay));
     if (prepared === undefined) throw new RangeError(`The disk of ${file(leaf)} gets no other image.`);
-    isRenamed = true;
+    reverter.add(() => prepared.abandon());
+    reverter.add(() => undoRename(database, folder, { leaf, frozen, overlay }));
     renameOverlay(database, folder, call, { leaf, frozen, overlay });
     stopAt(call, 'renamed');
-    await prepared.switch();
-    isSwitched = true;
+    await prepared.switch().catch((error: unknown) => {
+      // The disk may still switch later. The next call checks to which image the disk writes.
+      if (error instanceof PluginError && error.name === 'DiskUnresponsive') reverter.keep();
+      throw error;
+    });
+    // The disk writes to the overlay now, so the frozen image stays.
+    reverter.keep();
+    reverter.add(() => removeUnused(database, folder, makes));
     // A backup relies on what it reads from a snapshot. So the content must survive a power failure.
     syncFile(file(frozen));
     inTransaction(database, () => {
@@ -109,20 +114,9 @@ export async function addOverlayToRunningDisk(
         removeIntent(database, image);
       }
     });
+    reverter.keep();
     stopAt(call, 'rows');
   } catch (error) {
-    // The disk may still switch later. The next call checks to which image the disk writes.
-    if (isRenamed && error instanceof PluginError && error.name === 'DiskUnresponsive') throw error;
-    if (isSwitched) {
-      // The disk already writes to the overlay, so the frozen image stays. The failed transaction may have been
-      // committed.
-      const unused = makes.filter(({ uuid }) => findImage(database, uuid) === undefined);
-      removeAll(database, folder, unused);
-      throw toStorageError(error, what, folder);
-    }
-    if (isRenamed) undoRename(database, folder, { leaf, frozen, overlay });
-    await prepared?.abandon();
-    removeAll(database, folder, isRenamed ? [overlay, ...makes] : added);
     throw toStorageError(error, what, folder);
   }
 }
@@ -176,9 +170,10 @@ function undoRename(database: CatalogWriter, folder: string, { leaf, frozen, ove
 export async function recoverLeaf(
   database: CatalogWriter,
   folder: string,
-  { merging }: RunningDisk,
+  { merging, recover }: RunningDisk,
   leaf: Image,
 ): Promise<Image> {
+  await recover?.();
   const image = srImage(folder, leaf);
   if (hasOrphanedMerge(image)) {
     // The owner of the merge is dead, so the merge would not stop when another host needs its images.
@@ -203,16 +198,11 @@ async function completeFreeze(database: CatalogWriter, folder: string, leaf: Ima
   removeIntent(database, frozen);
 }
 
-/**
- * Removes new images that no volume uses. If that fails, their intents stay, and the next call removes the images.
- */
-function removeAll(database: CatalogWriter, folder: string, images: readonly Image[]): void {
-  try {
-    for (const image of images) removeImageFile(folder, image);
-    inTransaction(database, () => {
-      for (const image of images) removeIntent(database, image);
-    });
-  } catch (error) {
-    log('warning', `a change of images in ${folder} is not undone yet: ${messageOf(error)}`);
-  }
+/** Removes the new images that have no row. A failed transaction may have been committed. */
+function removeUnused(database: CatalogWriter, folder: string, images: readonly Image[]): void {
+  const unused = images.filter(({ uuid }) => findImage(database, uuid) === undefined);
+  for (const image of unused) removeImageFile(folder, image);
+  inTransaction(database, () => {
+    for (const image of unused) removeIntent(database, image);
+  });
 }

@@ -1,6 +1,7 @@
 import { chmodSync, existsSync } from 'node:fs';
 import { formatDriver } from '../../formats/index.ts';
 import { waitsFor } from '../../src/call/deadline.ts';
+import { Reverter } from '../../src/call/reverter.ts';
 import { log } from '../../src/posix/log.ts';
 import { messageOf } from '../../src/text/error-message.ts';
 import { hasCbtMetadataOn } from '../catalog/cbt-metadata.ts';
@@ -122,41 +123,40 @@ async function prepareAndCommit(
     });
     stopAt(call, 'intent');
   }
-  try {
-    const made: Image[] = [];
-    for (const [index, image] of makes.entries()) {
-      waitsFor(`the storage of the SR in ${folder} to make the image ${imageFile(folder, image)}`);
-      made.push({ ...image, physicalSize: await makeChild(database, folder, image) });
-      stopAt(call, 'made', index);
-    }
-    for (const image of freezes) {
-      const file = imageFile(folder, image);
-      await formatDriver(image.format).recover?.(file, locks.inherit(image));
-      markFrozen(file, true);
-    }
-    if (freezes.length > 0) stopAt(call, 'frozen');
-    const moves = await prepareMetadataMoves(database, folder, change);
-    // Prevent writes by old URIs, in case this process dies before it removes the images.
-    for (const image of change.drops) freezeUnneeded(database, folder, image);
-    return commit(database, moves, (beforeRemoval) => {
-      for (const image of made) addImage(database, image);
-      for (const image of freezes) {
-        setPhysicalSize(database, image.uuid, allocatedSize(imageFile(folder, image)) ?? image.physicalSize);
-      }
-      change.rows();
-      for (const { image, parent } of change.rebases ?? []) setParent(database, image.uuid, parent.uuid);
-      for (const image of [...touched, ...(change.adopts ?? [])]) {
-        writeVolumeAttribute(imageFile(folder, image), findVolumeAttribute(database, image.uuid));
-      }
-      for (const image of touched) removeIntent(database, image);
-      // The files name their old parents until setBacking, so the images need intents.
-      for (const { image } of change.rebases ?? []) addIntent(database, image);
-      return dropAll(database, change, beforeRemoval);
-    });
-  } catch (error) {
-    undo(database, folder, change);
-    throw error;
+  await using reverter = new Reverter(`${change.what} in ${folder}`);
+  reverter.add(() => undo(database, folder, change));
+  const made: Image[] = [];
+  for (const [index, image] of makes.entries()) {
+    waitsFor(`the storage of the SR in ${folder} to make the image ${imageFile(folder, image)}`);
+    made.push({ ...image, physicalSize: await makeChild(database, folder, image) });
+    stopAt(call, 'made', index);
   }
+  for (const image of freezes) {
+    const file = imageFile(folder, image);
+    await formatDriver(image.format).recover?.(file, locks.inherit(image));
+    markFrozen(file, true);
+  }
+  if (freezes.length > 0) stopAt(call, 'frozen');
+  const moves = await prepareMetadataMoves(database, folder, change);
+  // Prevent writes by old URIs, in case this process dies before it removes the images.
+  for (const image of change.drops) freezeUnneeded(database, folder, image);
+  const dropped = commit(database, moves, (beforeRemoval) => {
+    for (const image of made) addImage(database, image);
+    for (const image of freezes) {
+      setPhysicalSize(database, image.uuid, allocatedSize(imageFile(folder, image)) ?? image.physicalSize);
+    }
+    change.rows();
+    for (const { image, parent } of change.rebases ?? []) setParent(database, image.uuid, parent.uuid);
+    for (const image of [...touched, ...(change.adopts ?? [])]) {
+      writeVolumeAttribute(imageFile(folder, image), findVolumeAttribute(database, image.uuid));
+    }
+    for (const image of touched) removeIntent(database, image);
+    // The files name their old parents until setBacking, so the images need intents.
+    for (const { image } of change.rebases ?? []) addIntent(database, image);
+    return dropAll(database, change, beforeRemoval);
+  });
+  reverter.keep();
+  return dropped;
 }
 
 /**
@@ -296,10 +296,7 @@ function restoreDropped(database: CatalogWriter, dropped: readonly Image[], rest
   });
 }
 
-/**
- * Undoes the steps before the transaction. If that fails, the intents stay, and the next call recovers the images. If
- * the failed transaction was committed after all, nothing is undone.
- */
+/** Undoes the steps before the transaction, unless the failed transaction was committed after all. */
 function undo(
   database: CatalogWriter,
   folder: string,
@@ -307,21 +304,17 @@ function undo(
 ): void {
   const frozen = [...freezes, ...rebases.map(({ image }) => image)];
   const kept = drops.filter((image) => existsSync(imageFile(folder, image)));
-  try {
-    const isDone =
-      makes.some(({ uuid }) => findImage(database, uuid) !== undefined) ||
-      rebases.some(({ image, parent }) => findImage(database, image.uuid)?.parent === parent.uuid);
-    if (isDone) return;
-    for (const image of makes) removeImageFile(folder, image);
-    for (const image of [...frozen, ...kept]) {
-      markFrozen(imageFile(folder, image), !isWritable(database, image.uuid));
-    }
-    inTransaction(database, () => {
-      for (const image of [...makes, ...frozen]) removeIntent(database, image);
-    });
-  } catch (error) {
-    warn(`a change of images in ${folder} is not undone yet`, error);
+  const isDone =
+    makes.some(({ uuid }) => findImage(database, uuid) !== undefined) ||
+    rebases.some(({ image, parent }) => findImage(database, image.uuid)?.parent === parent.uuid);
+  if (isDone) return;
+  for (const image of makes) removeImageFile(folder, image);
+  for (const image of [...frozen, ...kept]) {
+    markFrozen(imageFile(folder, image), !isWritable(database, image.uuid));
   }
+  inTransaction(database, () => {
+    for (const image of [...makes, ...frozen]) removeIntent(database, image);
+  });
 }
 
 function warn(what: string, error: unknown): void {

@@ -1,5 +1,6 @@
 /** Connects this host's kernel to a LUN, and disconnects it. */
 
+import { Reverter } from '../../../src/call/reverter.ts';
 import { log } from '../../../src/posix/log.ts';
 import { PluginError } from '../../../src/smapi/errors.ts';
 import type { LunUse, OpenLun, SeenLun } from '../driver/transport.ts';
@@ -34,12 +35,11 @@ export async function connectLun(
     if (before === undefined) forgetLunUse(use.uuid);
     else noteLunUse(before);
   };
-  try {
-    return { ...(await connection.open(() => onStep('logged-in'))), undo };
-  } catch (error) {
-    await attempt('the LUN was not released', undo);
-    throw error;
-  }
+  await using reverter = new Reverter(`the connection to the LUN ${use.scsiId}`);
+  reverter.add(undo);
+  const opened = await connection.open(() => onStep('logged-in'));
+  reverter.keep();
+  return { ...opened, undo };
 }
 
 /** Runs a cleanup step. Only logs its failure, because the caller must report the first error. */

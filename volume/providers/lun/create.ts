@@ -2,6 +2,7 @@
 import { statfsSync } from 'node:fs';
 import { isHeld } from '../../../scsi/disks/device-io.ts';
 import { waitsFor } from '../../../src/call/deadline.ts';
+import { Reverter } from '../../../src/call/reverter.ts';
 import { log } from '../../../src/posix/log.ts';
 import { PluginError } from '../../../src/smapi/errors.ts';
 import type { NewSr } from '../../catalog/sr.ts';
@@ -12,7 +13,7 @@ import type { Configuration } from '../driver/index.ts';
 import type { SeenLun, Transport } from '../driver/transport.ts';
 import { admit } from './admission.ts';
 import { type Claim, claimLun, requireStaleClaim } from './claim.ts';
-import { attempt, type ConnectedLun, connectLun } from './connect.ts';
+import { attempt, connectLun } from './connect.ts';
 import { changeLabel, readSrContent, renameLockTable } from './device-label.ts';
 import { stopAt } from './fault-points.ts';
 import { withLunLock } from './lun-lock.ts';
@@ -91,58 +92,59 @@ async function make(seen: SeenLun, cluster: string, identity: NewSr, takesOver: 
   if (takesOver && seen.content.kind === 'unfinished')
     await requireStaleClaim(seen, seen.content.label?.claim);
   const claim = await claimLun(seen, label);
-  let connected: ConnectedLun | undefined;
-  let cleared = takesOver;
-  try {
-    stopAt('create.claimed');
-    const lockTable = `${cluster}:${filesystemName(uuid)}`;
-    const use = { uuid, purpose: 'create', scsiId, lockTable } as const;
-    connected = await connectLun(seen, use, (step) => stopAt(`create.${step}`));
-    const { device, paths } = connected;
-    await checkClaim(
-      paths.map((path) => path.device),
-      claim,
-    );
-    stopAt('create.checked');
-    cleared = true;
-    await clearTraces(device, seen.size, labelOffset);
-    await discard(device);
-    stopAt('create.cleared');
-    await checkClaim([device], claim);
-    await makeFilesystem(device, { lockTable: `${cluster}:${unfinishedFilesystem}`, uuid, size: seen.size });
-    stopAt('create.formatted');
-    // mkfs.gfs2 has cleared the claim, so write it again before the filesystem gets its final name. The first
-    // name marks the filesystem as unfinished.
-    await changeLabel(device, (found) => {
-      if (found !== undefined) claim.check(found);
-      return claim.label;
-    });
-    stopAt('create.reclaimed');
-    await renameLockTable(device, lockTable);
-    stopAt('create.named');
-    const path = await mountSr(device, uuid, lockTable);
-    stopAt('create.mounted');
-    await makeSr(path, identity);
-    const { bavail, blocks, bsize } = statfsSync(path, { bigint: true });
-    stopAt('create.made');
-    await unmountSr(uuid);
-    stopAt('create.unmounted');
-    await claim.stop();
-    await changeLabel(device, (found) => {
-      claim.check(found);
-      return { ...label, totalSpace: blocks * bsize, freeSpace: bavail * bsize };
-    });
-  } catch (error) {
-    await attempt(`the LUN ${scsiId} was not released`, async () => {
-      if (findMount(mountPath(uuid)) !== undefined) await unmountSr(uuid);
-      await connected?.undo();
-    });
-    await attempt(`the claim on the LUN ${scsiId} was not taken back`, () => claim.withdraw(cleared));
-    throw error;
-  }
+  await using claimed = new Reverter(`the claim on the LUN ${scsiId}`);
+  claimed.add(() => claim.withdraw(takesOver));
+  // The claim is withdrawn even if the LUN cannot be released.
+  await using used = new Reverter(`the use of the LUN ${scsiId}`);
+  stopAt('create.claimed');
+  const lockTable = `${cluster}:${filesystemName(uuid)}`;
+  const use = { uuid, purpose: 'create', scsiId, lockTable } as const;
+  const connected = await connectLun(seen, use, (step) => stopAt(`create.${step}`));
+  used.add(() => connected.undo());
+  const { device, paths } = connected;
+  await checkClaim(
+    paths.map((path) => path.device),
+    claim,
+  );
+  stopAt('create.checked');
+  // The former content of the LUN is lost from here on.
+  claimed.keep();
+  claimed.add(() => claim.withdraw(true));
+  await clearTraces(device, seen.size, labelOffset);
+  await discard(device);
+  stopAt('create.cleared');
+  await checkClaim([device], claim);
+  await makeFilesystem(device, { lockTable: `${cluster}:${unfinishedFilesystem}`, uuid, size: seen.size });
+  stopAt('create.formatted');
+  // mkfs.gfs2 has cleared the claim, so write it again before the filesystem gets its final name. The first
+  // name marks the filesystem as unfinished.
+  await changeLabel(device, (found) => {
+    if (found !== undefined) claim.check(found);
+    return claim.label;
+  });
+  stopAt('create.reclaimed');
+  await renameLockTable(device, lockTable);
+  stopAt('create.named');
+  used.add(async () => {
+    if (findMount(mountPath(uuid)) !== undefined) await unmountSr(uuid);
+  });
+  const path = await mountSr(device, uuid, lockTable);
+  stopAt('create.mounted');
+  await makeSr(path, identity);
+  const { bavail, blocks, bsize } = statfsSync(path, { bigint: true });
+  stopAt('create.made');
+  await unmountSr(uuid);
+  stopAt('create.unmounted');
+  await claim.stop();
+  await changeLabel(device, (found) => {
+    claim.check(found);
+    return { ...label, totalSpace: blocks * bsize, freeSpace: bavail * bsize };
+  });
+  claimed.keep();
+  used.keep();
   stopAt('create.committed');
   // The SR exists now, so a failure from here on must not fail the call.
-  await attempt(`the LUN ${scsiId} was not released`, async () => await connected?.undo());
+  await attempt(`the LUN ${scsiId} was not released`, () => connected.undo());
   stopAt('create.released');
   for (const warning of seen.warnings) log('warning', warning);
 }
