@@ -1,6 +1,5 @@
 import { NumberedError } from '../../src/smapi/errors.ts';
 import { giveUpMirrors, isMirrored } from '../disks/copies.ts';
-import { hasOpen } from '../disks/process.ts';
 import type { RunningDisk } from '../disks/running-disk.ts';
 import { hasWaitingWrites } from '../wait-for-space/library.ts';
 import { type LiveDisk, withLiveDisk } from './live-disk.ts';
@@ -12,20 +11,16 @@ import { prepareImage } from './prepare-image.ts';
 import { recoverDisk } from './recover-disk.ts';
 
 /**
- * Operations on a disk that QEMU serves. First completes the work of calls that died.
+ * Operations on a disk that QEMU serves. Each one first completes the work of calls that died.
  *
- * @throws NumberedError `SRFull` while its process is stopped or holds back writes; PluginError
- * `DiskUnresponsive`, `SwitchFailed`.
+ * @throws NumberedError `SRFull` while its process is stopped or holds back writes.
  */
-export async function controlQemu(disk: LiveDisk): Promise<RunningDisk> {
+export function controlQemu(disk: LiveDisk): RunningDisk {
   requireRunning(disk);
-  await withLiveDisk(disk, (qmp) => recoverDisk(disk, qmp));
-  // A call gave the name of the disk's image to another file, and died before the switch.
-  if (!hasOpen(disk.pid, disk.path)) {
-    const named = await withLiveDisk(disk, (qmp) => prepareImage(disk, qmp, disk.path));
-    await named.switch();
-  }
   return {
+    async recover() {
+      await withLiveDisk(disk, (qmp) => recoverDisk(disk, qmp));
+    },
     isMirrored: isMirrored(disk.key),
     prepare: async (image) =>
       await withLiveDisk(disk, async (qmp) => {

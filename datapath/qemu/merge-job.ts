@@ -28,10 +28,11 @@ export async function cancelMerge(qmp: Qmp): Promise<void> {
   if (job !== undefined) await cancelJob(qmp, job.id);
 }
 
-/** Dismisses a merge that has ended. A running merge continues. */
-export async function forgetMerge(qmp: Qmp): Promise<void> {
+/** Dismisses a merge that has ended. Returns the merge that still runs, if any. */
+export async function forgetMerge(qmp: Qmp): Promise<Job | undefined> {
   const job = await findMerge(qmp);
-  if (job?.status !== 'concluded') return;
+  if (job?.status !== 'concluded') return job;
   await qmp.execute('job-dismiss', { id: job.id });
   faultPoint('live-merge.dismissed');
+  return undefined;
 }

@@ -11,7 +11,6 @@ import { hasOpen } from '../disks/process.ts';
 import type { DiskMerging, MergeOptions, MergePair } from '../disks/running-disk.ts';
 import { hasWaitingWrites } from '../wait-for-space/library.ts';
 import { isCopying } from './copy-job.ts';
-import { listChainNodes, nodeToServe } from './graph.ts';
 import { waitUntilConcluded } from './jobs.ts';
 import { type LiveDisk, withLiveDisk } from './live-disk.ts';
 import { cancelMerge, findMerge, mergeJobOf } from './merge-job.ts';
@@ -50,20 +49,19 @@ async function begin(
   { parent, child }: MergePair,
   { rate }: MergeOptions,
 ): Promise<'begun' | 'busy'> {
-  const job = await findMerge(qmp);
-  if (job !== undefined) return job.id === mergeJobOf(child) ? 'begun' : 'busy';
+  const { served, chain: nodes, merge } = await recoverDisk(disk, qmp);
+  if (merge !== undefined) return merge.id === mergeJobOf(child) ? 'begun' : 'busy';
   // A running copy blocks the node that is served, and a merge needs that node to name the chain.
   if (await isCopying(qmp)) return 'busy';
   // The process must have the files open that have these names now.
   if (!hasOpen(disk.pid, parent) || !hasOpen(disk.pid, child)) return 'busy';
   const paths = readChain(disk.path, 'qcow2').images.map(({ path }) => path);
-  const nodes = await listChainNodes(qmp);
   const place = paths.indexOf(child);
   if (place < 1 || paths[place + 1] !== parent || nodes.length !== paths.length) return 'busy';
   try {
     await qmp.execute('block-commit', {
       'job-id': mergeJobOf(child),
-      device: await nodeToServe(qmp),
+      device: served,
       'top-node': nodes[place],
       'base-node': nodes[place + 1],
       // The parent's file will get the child's name.

@@ -11,7 +11,7 @@ import { log } from '../../src/posix/log.ts';
 import { messageOf } from '../../src/text/error-message.ts';
 import type { AttachedSr } from '../attached/attached.ts';
 import { hasIntents } from '../catalog/intents.ts';
-import type { CatalogWriter } from '../catalog/locked.ts';
+import type { CatalogReader, CatalogWriter } from '../catalog/locked.ts';
 import type { Merge } from '../catalog/merges.ts';
 import { findWriter, type VolumeRow } from '../catalog/volumes.ts';
 import { volumeUri } from '../images/uri.ts';
@@ -23,7 +23,7 @@ import { freezeLeaf } from './freeze-leaf.ts';
 import { mergeImages } from './merge.ts';
 import type { MergeOptions, MergeOutcome } from './merge-steps.ts';
 import { ensureReserve, makeSpaceForLocks } from './reserve.ts';
-import { listWork } from './work.ts';
+import { findInterruptedParent, listWork } from './work.ts';
 
 /** Milliseconds between two calls of stopOrphanedDisks. */
 const orphanedDisksInterval = 10_000;
@@ -51,22 +51,22 @@ export async function collect(sr: AttachedSr, options: MergeOptions): Promise<Co
   using _ending = endOrphanedDisksPeriodically();
   await refuseOutdated(sr);
   await makeSpaceForLocks(sr);
-  await recoverCatalog(sr);
-  await recoverDisks(sr);
+  await recover(sr);
   const counts = { merged: 0, busy: 0, gone: 0, 'no-space': 0, 'gave-way': 0, failed: 0 };
   const tried = new Set<string>();
   for (;;) {
     options.signal.throwIfAborted();
-    const { merges, leaves } = await readCatalog(sr, ({ database }) => listWork(database, sr.path));
-    const merge = merges.find((each) => !tried.has(nameOf(each)));
-    const leaf = leaves.find(({ child }) => !tried.has(child.uuid));
+    const { merge, interrupted, remaining, leaf, isClean } = await readCatalog(sr, ({ database }) =>
+      findNextStep(database, sr.path, tried),
+    );
     if (merge !== undefined) {
       tried.add(nameOf(merge));
       const done = counts.merged;
       // Only the number of remaining merges is known, not their size.
       const onProgress = (progress: number): void =>
-        options.onProgress((done + progress) / (done + merges.length));
-      const work = (): Promise<MergeOutcome> => mergeImages(sr, merge, { ...options, onProgress });
+        options.onProgress((done + progress) / (done + remaining));
+      const work = (): Promise<MergeOutcome> =>
+        mergeImages(sr, merge, interrupted, { ...options, onProgress });
       const outcome = await attempt(sr, merge.child, options, work);
       counts[outcome]++;
     } else if (leaf !== undefined) {
@@ -74,10 +74,24 @@ export async function collect(sr: AttachedSr, options: MergeOptions): Promise<Co
       const outcome = await attempt(sr, leaf.child.uuid, options, () => freezeLeaf(sr, leaf, options.signal));
       if (outcome !== 'frozen') counts[outcome]++;
     } else {
+      if (!isClean) await changeCatalog(sr, () => {}).catch((error) => log('warning', messageOf(error)));
       await ensureReserve(sr);
       return counts;
     }
   }
+}
+
+/** Reads all that the next step of a pass needs from the catalog. */
+function findNextStep(database: CatalogReader, folder: string, tried: ReadonlySet<string>) {
+  const { merges, leaves } = listWork(database, folder);
+  const merge = merges.find((each) => !tried.has(nameOf(each)));
+  return {
+    merge,
+    interrupted: merge === undefined ? undefined : findInterruptedParent(database, merge),
+    remaining: merges.length,
+    leaf: leaves.find(({ child }) => !tried.has(child.uuid)),
+    isClean: !hasIntents(database, 'any'),
+  };
 }
 
 /** Repeats stopOrphanedDisks until disposed. A VM on another host may wait for its disk, and a merge can take hours. */
@@ -105,9 +119,11 @@ async function recoverCatalog(sr: AttachedSr): Promise<void> {
  * Cleans up below running disks of this host after dead calls. Such calls may leave merges that still run, and frozen
  * images of incomplete snapshots.
  */
-async function recoverDisks(sr: AttachedSr): Promise<void> {
-  for (const { path } of listWrittenDisks()) {
-    if (!path.startsWith(`${imagesFolder(sr.path)}/`)) continue;
+async function recover(sr: AttachedSr): Promise<void> {
+  const disks = listWrittenDisks().filter(({ path }) => path.startsWith(`${imagesFolder(sr.path)}/`));
+  // With a disk, changeCatalog recovers the catalog.
+  if (disks.length === 0) await recoverCatalog(sr);
+  for (const { path } of disks) {
     try {
       await changeCatalog(sr, async ({ database }) => {
         const row = findWriter(database, parse(path).name);

@@ -18,7 +18,7 @@ import { findWriter, type VolumeRow } from '../catalog/volumes.ts';
 import { checkChain } from '../images/chain.ts';
 import { volumeUri } from '../images/uri.ts';
 import { imageFile } from '../layout/sr-folder.ts';
-import { changeCatalog, readCatalog } from '../store/catalog.ts';
+import { changeCatalog } from '../store/catalog.ts';
 import { stopAt } from '../trees/merge-fault-points.ts';
 import { canReplaceChild, lockPair, moveToParent, replaceChild } from '../trees/switch.ts';
 import {
@@ -46,17 +46,20 @@ interface StartedMerge {
  * Merges a child into its parent. No other process can use the two images meanwhile, except one running disk of this
  * host that builds on both. Its guest continues.
  *
+ * @param interrupted the parent, if this merge was begun before.
  * @throws PluginError `MergeFailed`, `DiskUnresponsive`, `ImageDamaged`, `ImageMissing`, `ToolMissing`,
  * `ImageToolFailed`; NumberedError `NoSpace`; the signal's reason; as changeCatalog.
  */
 export async function mergeImages(
   sr: AttachedSr,
   merge: Merge,
+  interrupted: Image | undefined,
   options: MergeOptions,
 ): Promise<MergeOutcome> {
   const gaveWay = new AbortController();
   const signal = AbortSignal.any([options.signal, gaveWay.signal]);
-  const isParentIntact = await checkParent(sr, merge, options.signal);
+  // Leaked clusters can only be freed while no disk uses the parent.
+  const isParentIntact = interrupted === undefined || (await isIntact(sr.path, interrupted, options.signal));
   // Release the locks of the images after the lock of the catalog.
   using opened = new DisposableStack();
   const started = await changeCatalog(sr, ({ database }) =>
@@ -81,17 +84,6 @@ export async function mergeImages(
   } finally {
     clearInterval(timer);
   }
-}
-
-/**
- * Whether the parent of an interrupted merge is intact. Leaked clusters can only be freed while no disk uses the
- * parent.
- */
-async function checkParent(sr: AttachedSr, merge: Merge, signal: AbortSignal): Promise<boolean> {
-  const parent = await readCatalog(sr, ({ database }) =>
-    hasMerge(database, merge) ? findMergeable(database, merge)?.parent : undefined,
-  );
-  return parent === undefined || (await isIntact(sr.path, parent, signal));
 }
 
 /** Whether the tables of an image are intact. The image may be open. Returns false if a process is writing to it. */

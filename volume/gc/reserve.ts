@@ -35,17 +35,26 @@ export async function makeSpaceForLocks(sr: AttachedSr): Promise<void> {
   if (space(sr).free < lockSpace) await changeCatalog(sr, () => releaseReserve(sr.path));
 }
 
+/** The size of the reserve to create. 0 if it exists, or if it would cause disks to be paused. */
+function missingReserve(
+  { free, total }: { readonly free: bigint; readonly total: bigint },
+  held: bigint,
+): bigint {
+  const wanted = total / filesystemParts < maximum ? total / filesystemParts : maximum;
+  const size = (wanted / pageSize) * pageSize;
+  return held >= size || Number(free - size) < pauseThresholds(Number(total)).high ? 0n : size;
+}
+
 /** Creates the reserve if it is missing and there is enough free space. */
 export async function ensureReserve(sr: AttachedSr): Promise<void> {
   const { space } = await loadProvider(sr.provider);
   try {
+    const sizeToMake = (): bigint => missingReserve(space(sr), sizeOfReserve(sr.path));
+    // The reserve exists in most passes, so they do not need the exclusive lock.
+    if (sizeToMake() === 0n) return;
     await changeCatalog(sr, async () => {
-      const { free, total } = space(sr);
-      const wanted = total / filesystemParts < maximum ? total / filesystemParts : maximum;
-      const size = (wanted / pageSize) * pageSize;
-      if (size === 0n || sizeOfReserve(sr.path) >= size) return;
-      // The reserve must not cause disks to be paused.
-      if (Number(free - size) < pauseThresholds(Number(total)).high) return;
+      const size = sizeToMake();
+      if (size === 0n) return;
       const { run } = await import('../../src/commands/run.ts');
       const file = reserveFile(sr.path);
       closeSync(openSync(file, constants.O_WRONLY | constants.O_CREAT | constants.O_NOFOLLOW, 0o600));

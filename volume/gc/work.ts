@@ -4,8 +4,8 @@ import { isRunning, listWrittenDisks } from '../../datapath/running/index.ts';
 import { formatDriver } from '../../formats/index.ts';
 import { type Image, listChain } from '../catalog/images.ts';
 import type { CatalogReader } from '../catalog/locked.ts';
-import { findLeafMerge, listMergeable, type MergeImages } from '../catalog/mergeable.ts';
-import type { Merge } from '../catalog/merges.ts';
+import { findLeafMerge, findMergeable, listMergeable, type MergeImages } from '../catalog/mergeable.ts';
+import { hasMerge, type Merge } from '../catalog/merges.ts';
 import { allocatedSize } from '../images/allocation.ts';
 import { imageFile } from '../layout/sr-folder.ts';
 import { depthLimit } from '../trees/depth.ts';
@@ -44,6 +44,11 @@ export function listWork(database: CatalogReader, folder: string): Work {
       (leaf) => !leaf.waits && hasGrown(folder, leaf) && mayGetOverlay(database, leaf, merges),
     ),
   };
+}
+
+/** The parent of a merge that was begun before. That merge may have leaked clusters in it. */
+export function findInterruptedParent(database: CatalogReader, merge: Merge): Image | undefined {
+  return hasMerge(database, merge) ? findMergeable(database, merge)?.parent : undefined;
 }
 
 /** Whether parent and child may hold enough data twice to justify a merge. */
