@@ -12,9 +12,9 @@ import { isFreeSpaceWatched, openWatchFile, watchPaths } from './paths.ts';
 import { isRunning, listWrittenDisks } from './written-disks.ts';
 
 /** Milliseconds to wait for another call that starts the watcher. */
-const gateTimeout = 30_000;
-/** Milliseconds for the watcher to start. */
-const startTimeout = 20_000;
+const gateTimeout = 70_000;
+/** Milliseconds for the watcher to start, also on a host that starts many VMs at once. */
+const startTimeout = 60_000;
 
 /**
  * Restarts the watcher if it was killed, for example because the host has no memory left. Disks may be paused
