@@ -43,6 +43,13 @@ export interface RunningDisk {
    */
   readonly isMirrored?: boolean;
   /**
+   * Completes the work of calls that died. Afterwards the disk writes to the file that has its image's name, and its
+   * users see the size of that image. The other operations do not need this call.
+   *
+   * @throws as `switch` and `grow`.
+   */
+  recover?(): Promise<void> | void;
+  /**
    * Prepares an empty image that builds on the disk's current one. Cancels a merge below the disk. The caller
    * then gives the new image the name of the current one, and calls `switch`.
    *

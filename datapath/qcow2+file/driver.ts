@@ -78,7 +78,7 @@ export const qcow2FileDriver: DiskDriver<ProcessRecord, DiskServer> = {
     await recoverResize({ key, path, pid, device: nbd });
   },
   async control({ key, path }, { pid }, { process, nbd }) {
-    return await controlQemu({ key, path, pid, io: process?.io ?? unknownIo, device: nbd });
+    return controlQemu({ key, path, pid, io: process?.io ?? unknownIo, device: nbd });
   },
   async stop(disk, server, record, lossy) {
     await stopServer(disk, server, record, lossy, async (timeout) => {

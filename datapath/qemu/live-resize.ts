@@ -10,7 +10,7 @@ import { countClients } from '../nbd/device.ts';
 import { deviceChange, isDeviceConnected } from '../nbd/disk-device.ts';
 import { isCopying } from './copy-job.ts';
 import { endExport } from './export.ts';
-import { nodeToServe, sizeOfNode } from './graph.ts';
+import { sizeOfNode } from './graph.ts';
 import { type LiveDisk, withLiveDisk } from './live-disk.ts';
 import { cancelMerge } from './merge-job.ts';
 import { QmpRefusal } from './qmp.ts';
@@ -27,8 +27,7 @@ import { serveAgain } from './serve-again.ts';
 export async function growDisk(disk: LiveDisk, bytes: number): Promise<void> {
   await withLiveDisk(disk, async (qmp) => {
     await cancelMerge(qmp);
-    await recoverDisk(disk, qmp);
-    const node = await nodeToServe(qmp);
+    const { served: node } = await recoverDisk(disk, qmp);
     if ((await sizeOfNode(qmp, node)) >= bytes) return;
     if (await isCopying(qmp)) throw beingCopied(disk);
     requireResizable(disk);

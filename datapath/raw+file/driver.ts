@@ -1,6 +1,7 @@
-import { closeSync, existsSync } from 'node:fs';
+import { closeSync, existsSync, statSync } from 'node:fs';
 import { basename } from 'node:path';
 import { findSrImage, interruptMerges, listReaders, type SrImage } from '../../formats/locks/index.ts';
+import { Reverter } from '../../src/call/reverter.ts';
 import { faultPoint } from '../../src/fault-point.ts';
 import { recordImageHolder } from '../../src/locks/image-holder.ts';
 import { readText } from '../../src/proc.ts';
@@ -60,9 +61,15 @@ export const rawFileDriver: DiskDriver<LoopRecord, LoopBinding> = {
   start,
   async control({ path, sharable }, { number }) {
     return {
+      recover() {
+        // A call has grown the file, and died before the device followed.
+        const sectors = Number(readText(`/sys/block/loop${number}/size`));
+        if (!sharable && sectors * 512 !== statSync(path).size) growLoop(number);
+      },
       async grow(_, growFile) {
         if (sharable) throw sharableDisk(path);
         await growFile();
+        faultPoint('live-resize.resized');
         growLoop(number);
       },
     };
@@ -91,39 +98,29 @@ async function start(activation: Activation, state: ActivationState<LoopRecord>)
   const readOnly = mode === 'read-only';
   // This check comes first, because a read-only SR must not be changed.
   const ofSr = findSrImage(disk.path, true);
+  await using reverter = new Reverter(`the activation of ${disk.path}`);
   const image = await openLockedImage(disk.path, 'raw', readOnly, readOnly || disk.sharable);
-  recordImageHolder(image);
   try {
+    recordImageHolder(image);
     if (ofSr !== undefined) await requireUnread(ofSr, readOnly);
-  } catch (error) {
-    closeSync(image);
-    throw error;
-  }
-  const record = newRecord(activation);
-  let loop: number | undefined;
-  try {
+    const record = newRecord(activation);
     faultPoint('activate.image-locked');
-    loop = await bindLoop(image, loopIdentity(disk).name, readOnly, (number) => {
+    reverter.add(() => state.remove());
+    const loop = await bindLoop(image, loopIdentity(disk).name, readOnly, (number) => {
       state.write({ ...record, loop: number });
       faultPoint('activate.intended');
     });
+    reverter.add(() => unbindLoop(loop, loopIdentity(disk), unbindTimeout));
     faultPoint('activate.bound');
     pointDeviceLink(disk.key, loopPath(loop));
+    reverter.add(() => removeDeviceLink(disk.key));
     faultPoint('activate.linked');
     state.write({ ...record, loop, domains: [domain] });
     faultPoint('activate.recorded');
-  } catch (error) {
+    reverter.keep();
+  } finally {
     closeSync(image);
-    try {
-      removeDeviceLink(disk.key);
-    } catch {
-      // The same problem has already caused the first error.
-    }
-    if (loop !== undefined) await unbindLoop(loop, loopIdentity(disk), unbindTimeout);
-    state.remove();
-    throw error;
   }
-  closeSync(image);
 }
 
 /** The identity of a disk's loop device. */

@@ -37,7 +37,7 @@ export function mayRunHere(uri: string): boolean {
 
 /**
  * Runs an action on a disk that runs read-write on this host. No other call activates or releases the disk
- * meanwhile. First completes the work of calls that died.
+ * meanwhile.
  *
  * @returns undefined if this host does not run the disk.
  * @throws PluginError `LockTimeout`; as the `control` of its driver.

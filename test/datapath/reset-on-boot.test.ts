@@ -166,3 +166,20 @@ it('a volume that names another disk as its clone leaves that alone', async () =
   expect((await machine.running()).key).toBe(machine.key);
   expect(await machine.list()).toContain(other.key);
 });
+
+it('a disk that resets at boot grows only while its VM is off', async () => {
+  using host = new VolumeHost();
+  const machine = await Machine.make(host, 'qcow2');
+  await machine.start(false);
+  const { datapath, uri } = machine.datapathOf(await machine.running());
+  const request = { sr: host.uuid, key: machine.key, new_size: 2n << 20n };
+  await datapath.call('Datapath.activate', { uri, domain: '1' });
+  try {
+    await expect(host.call('Volume.resize', request)).rejects.toThrow('on-boot=reset');
+  } finally {
+    await datapath.call('Datapath.deactivate', { uri, domain: '1' });
+  }
+  await host.call('Volume.resize', request);
+  await machine.start(false);
+  expect((await machine.running()).virtual_size).toBe(request.new_size);
+});

@@ -74,6 +74,18 @@ describe('Plugin.query', () => {
     }
   });
 
+  it.each([
+    ['echo 26.17.0', false],
+    ['echo 26.18.0', true],
+    ['echo 27.1.0-3-gabc', true],
+    ['exit 1', false],
+  ])('offers growth of running disks if xapi has it: %s', async (script, isOffered) => {
+    const commands = mkdtempSync(join(folder, 'commands-'));
+    writeFileSync(join(commands, 'xapi-storage-script'), `#!/bin/sh\n${script}\n`, { mode: 0o755 });
+    const { features } = await call('Plugin.query', { PATH: `${commands}:${process.env.PATH}` });
+    expect(features.includes('VDI_RESIZE_ONLINE')).toBe(isOffered);
+  });
+
   it('asks for no cluster stack where the settings say so, and refuses settings it cannot read', async () => {
     const settings = '# no clustering in this toolstack\n\nrequired_cluster_stack = none # really\n';
     expect((await call('Plugin.query', withSettings(settings))).required_cluster_stack).toEqual([]);

@@ -346,7 +346,8 @@ it('names the other host that has a volume', async () => {
   const locks = join(host.path, 'locks/disks');
   for (const name of readdirSync(locks)) writeFileSync(join(locks, name), uuid);
   // In another pid namespace /proc does not show who has it: as on another host.
-  const elsewhere = ['unshare', '--pid', '--fork', '--mount-proc'];
+  const noXapi = `GFS2_SR_XAPI_SOCKET=${join(host.folder, 'no-xapi')}`;
+  const elsewhere = ['env', noXapi, 'unshare', '--pid', '--fork', '--mount-proc'];
   const { params } = await host.failure('Volume.snapshot', { sr, key }, elsewhere);
   expect(params).toEqual(['Activated_on_another_host', uuid]);
   // xapi has a text for that in answer to no other call.

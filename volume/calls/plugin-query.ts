@@ -3,6 +3,7 @@ import packageJson from '../../package.json' with { type: 'json' };
 import type { Handler } from '../../src/smapi/interface.ts';
 import { deviceConfigHelp } from '../config/device-config-help.ts';
 import { readSettings } from '../config/settings.ts';
+import { canResizeOnline } from '../xapi/resize-online.ts';
 
 /**
  * The features of our SRs for xapi (smint.ml of xen-api). xapi-storage-script derives most features from the entry
@@ -40,7 +41,7 @@ const features = [
  *
  * @throws PluginError `InvalidSettings`.
  */
-export const query: Handler<'Plugin.query'> = () => ({
+export const query: Handler<'Plugin.query'> = async () => ({
   plugin: 'gfs2',
   name: 'gfs2 on iSCSI',
   description: 'Shared, thin-provisioned SR on a LUN of an iSCSI array, with gfs2 and corosync',
@@ -48,7 +49,7 @@ export const query: Handler<'Plugin.query'> = () => ({
   copyright: packageJson.license,
   version: packageJson.version,
   required_api_version: '5.0',
-  features,
+  features: (await canResizeOnline()) ? [...features, 'VDI_RESIZE_ONLINE'] : features,
   configuration: deviceConfigHelp,
   required_cluster_stack: readSettings().requiredClusterStack,
   supported_image_formats: imageFormats.filter(

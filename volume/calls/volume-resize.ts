@@ -1,67 +1,21 @@
-import { formatDriver } from '../../formats/index.ts';
-import { waitsFor } from '../../src/call/deadline.ts';
-import { PluginError } from '../../src/smapi/errors.ts';
 import type { Handler } from '../../src/smapi/interface.ts';
 import { getAttached } from '../attached/attached.ts';
-import { inTransaction } from '../catalog/database.ts';
-import { toStorageError } from '../catalog/errors.ts';
-import { listChain, setVirtualSize } from '../catalog/images.ts';
-import { addIntent, removeIntent } from '../catalog/intents.ts';
-import { checkChain, imageMissing } from '../images/chain.ts';
-import { describeVolume } from '../images/in-use.ts';
-import { ImageLocks } from '../images/lock.ts';
-import { imageFile } from '../layout/sr-folder.ts';
-import { changeCatalog } from '../store/catalog.ts';
-import { stopAt } from '../trees/fault-points.ts';
-import { getVolume, requireWritable } from '../volumes/base.ts';
-import { growRunning, hasSize } from '../volumes/running.ts';
-import { roundSize } from '../volumes/size.ts';
+import { growHere } from '../growth/here.ts';
+import { VolumeInUseElsewhere } from '../images/lock.ts';
 
 /**
- * Volume.resize: grows a volume to at least `new_size` bytes. The new part reads as zeros. The disk may run on this
- * host, except in vhd. Its users see the new size.
+ * Volume.resize: grows a volume to at least `new_size` bytes. The new part reads as zeros. The disk may run on any
+ * host of the pool, except in vhd. Its users see the new size.
  *
- * @throws NamedError `Sr_not_attached`, `Volume_does_not_exist`; PluginError `InvalidSize` for a smaller size,
- * `ReadOnlyVolume` for a snapshot, `VolumeInUse` if the running disk is read-only or cannot grow, `SharableVolume`
- * while a sharable disk runs, `ResizeFailed`, `NbdFailed`, `LoopFailed`, `DiskUnresponsive`, `ImageMissing`,
- * `ImageDamaged`, `VolumeTooBig`; as changeCatalog.
+ * @throws NamedError `Sr_not_attached`; as growHere and growOnHost.
  */
 export const resize: Handler<'Volume.resize'> = async ({ sr, key, new_size }) => {
   const attached = getAttached(sr);
-  using locks = new ImageLocks(attached);
-  await changeCatalog(attached, async ({ database }) => {
-    const row = getVolume(database, key);
-    const { image } = row;
-    const size = roundSize(new_size, image.format);
-    if (size === image.virtualSize) return;
-    requireWritable(row, 'resized');
-    if (size < image.virtualSize) {
-      throw new PluginError(
-        'InvalidSize',
-        `The volume ${describeVolume(row)} has ${image.virtualSize} bytes and cannot shrink to ${size}: volumes only grow.`,
-      );
-    }
-    if (await growRunning(database, attached.path, row, size)) return;
-    const file = imageFile(attached.path, image);
-    if (!(await locks.acquireVolume(row, 'it is resized'))) throw imageMissing(file);
-    checkChain(attached.path, listChain(database, image));
-    const driver = formatDriver(image.format);
-    inTransaction(database, () => addIntent(database, image));
-    stopAt('resize', 'intent');
-    try {
-      waitsFor(`the storage of the SR in ${attached.path} to grow the image ${file}`);
-      await driver.grow(file, size, locks.inherit(image));
-    } catch (error) {
-      // The image may have grown even so, for example if only the flush failed. Then the intent makes the next call
-      // read its size.
-      if (hasSize(image, file)) removeIntent(database, image);
-      throw toStorageError(error, `a volume of ${size} bytes`, attached.path);
-    }
-    stopAt('resize', 'grown');
-    const grown = driver.readHeader(file).size;
-    inTransaction(database, () => {
-      setVirtualSize(database, image.uuid, grown);
-      removeIntent(database, image);
-    });
-  });
+  try {
+    await growHere(attached, key, new_size);
+  } catch (error) {
+    if (!(error instanceof VolumeInUseElsewhere)) throw error;
+    const { growOnHost } = await import('../growth/other-host.ts');
+    await growOnHost(error.host, attached, key, new_size);
+  }
 };
