@@ -22,6 +22,9 @@ import { architecture, hostPackages, recipeHash, release, rootMebibytes, toolPac
 /** The name of the box, for Vagrant. */
 export const boxName = 'gfs2-iscsi-sr';
 
+/** The limit of a build, because apt can wait for a mirror without end. A build takes about two minutes. */
+const buildMinutes = 20;
+
 /** A box that lies ready: a folder with the files named here. */
 export interface Box {
   readonly folder: string;
@@ -98,7 +101,9 @@ async function buildInto(cache: string, hash: string, options: BuildOptions): Pr
   const logFile = join(cache, `${hash}.log`);
   mkdirSync(work, { mode: 0o700 });
   const log = openSync(logFile, 'w');
-  const step = stepRunner(log, options);
+  const timeout = AbortSignal.timeout(buildMinutes * 60_000);
+  const signal = AbortSignal.any([timeout, options.signal ?? timeout]);
+  const step = stepRunner(log, { ...options, signal });
   const started = Date.now();
   try {
     options.onProgress(`building the box ${hash}; its log is ${logFile}`);
@@ -110,6 +115,8 @@ async function buildInto(cache: string, hash: string, options: BuildOptions): Pr
     options.onProgress(`the box is built, after ${Math.round((Date.now() - started) / 1000)} s`);
   } catch (error) {
     if (options.signal?.aborted === true) throw new BoxBuildError('The build of the box was interrupted.');
+    if (timeout.aborted)
+      throw new BoxBuildError(`The box was not built within ${buildMinutes} minutes. Read ${logFile}.`);
     const why = error instanceof Error ? error.message : String(error);
     throw new BoxBuildError(
       `The box could not be built: ${why.replace(/[. ]*$/, '.')} Its log is ${logFile}.`,
@@ -261,8 +268,15 @@ function stepRunner(log: number, { onProgress, signal }: BuildOptions): Step {
         toLog(line);
         onLine(line, 'stderr');
       });
+      // A child of the command can keep the pipes open after the command has exited.
+      const closePipes = (): void => {
+        child.stdout.destroy();
+        child.stderr.destroy();
+      };
+      signal?.addEventListener('abort', closePipes);
       child.on('error', reject);
       child.on('close', (code, killer) => {
+        signal?.removeEventListener('abort', closePipes);
         if (code === 0) resolve();
         else reject(new BoxBuildError(`${what} failed (${code ?? killer}): ${cause ?? last}`));
       });

@@ -79,7 +79,10 @@ export async function buildInitramfs(
 /** The files of the modules, each after those that it needs. */
 function modulesInOrder(root: string, kernel: string, modules: readonly string[]): readonly string[] {
   return modules.flatMap((module) =>
-    execFileSync('modprobe', ['-d', root, '-S', kernel, '--show-depends', module], { encoding: 'utf8' })
+    execFileSync('modprobe', ['-d', root, '-S', kernel, '--show-depends', module], {
+      encoding: 'utf8',
+      timeout: 60_000,
+    })
       .split('\n')
       .flatMap((line) => /^insmod (\S+)/.exec(line)?.[1] ?? []),
   );

@@ -1,6 +1,8 @@
 import { strict as assert } from 'node:assert';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { chapSecrets, type LunName, portals, scsiId, targets } from '../lab/target.ts';
 import type { Scenario, Stage } from './scenario.ts';
+import { eventually } from './support/eventually.ts';
 import type { Host } from './support/host.ts';
 import { startLoad } from './support/load.ts';
 import type { ProbeRow } from './support/smapi.ts';
@@ -18,6 +20,7 @@ export const probe: Scenario = {
   proves:
     'SR.probe finds targets, LUNs and an SR that another host uses, with and without CHAP and in both portal groups; it writes nothing, leaves no session, and throws out none of the kernel',
   hosts: 2,
+  minutes: 20,
   async run(stage) {
     await probeFromNothing(stage);
     await stage.haveCluster();
@@ -200,10 +203,9 @@ async function bothSessions(target: Target) {
 
 /** Waits until a mounted filesystem that nobody uses has written all that it wants. */
 async function quiet(target: Target, lun: LunName): Promise<void> {
-  for (let same = 0, last = ''; same < 3; ) {
-    const now = JSON.stringify(await target.changes([lun]));
-    same = now === last ? same + 1 : 0;
-    last = now;
-    await new Promise((resolve) => setTimeout(resolve, 1000));
-  }
+  await eventually('a LUN without writes', { within: 120 }, async () => {
+    const before = await target.changes([lun]);
+    await sleep(3_000);
+    assert.deepEqual(await target.changes([lun]), before);
+  });
 }

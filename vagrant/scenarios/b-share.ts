@@ -14,6 +14,7 @@ export const share: Scenario = {
   proves:
     'an SR made on one host is attached on all at once; a volume made on one is there on the others; a disk runs on one host at a time, and after the hand-over another one reads the bytes that were written',
   hosts: 2,
+  minutes: 20,
   async run(stage) {
     const { hosts, host, step } = stage;
     const [writer, reader] = [host(1), host(2)];

@@ -27,6 +27,7 @@ export const hammer: Scenario = {
   proves:
     'what any host was told to be done is what every host sees in the end, and nothing else; no call fails, and no host starves',
   hosts: 3,
+  minutes: 30 + Math.ceil(seconds / 60),
   async run(stage) {
     const { hosts, host, step } = stage;
     await stage.haveCluster();

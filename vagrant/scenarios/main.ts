@@ -3,8 +3,8 @@
  * With `--here` it runs them in the lab that is up, and leaves that.
  *
  * LAB_HOSTS, LAB_BOX_EXTRA, LAB_KERNEL, LAB_KERNEL_HOSTS: as for lab-up; no more hosts than the scenarios need unless told.
- * The last line is `N passed, N failed`; the exit code is 0 when all passed, 1 when one failed, 2 when the lab did, 130 when
- * interrupted. `--report FILE` writes the outcomes as JSON.
+ * The last line is `N passed, N failed`; the exit code is 0 when all passed, 1 when one failed, 2 when the lab did or
+ * a scenario hung, 130 when interrupted. `--report FILE` writes the outcomes as JSON.
  */
 import { writeFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
@@ -32,6 +32,9 @@ try {
   process.stderr.write(`${error instanceof Error ? error.message : String(error)}\n`);
   process.exitCode = interrupt.signal.aborted ? 130 : 2;
 }
+// A scenario that has failed can leave loops and commands, which would keep this process alive.
+interrupt.abort();
+setTimeout(() => process.exit(), 5_000).unref();
 
 async function main(scenarios: readonly Scenario[]): Promise<number> {
   if (process.getuid?.() !== 0) throw new Error('The lab needs root: run it through sudo.');

@@ -17,6 +17,7 @@ export const upgrade: Scenario = {
   title: 'the package is installed again and again under a disk that is written, and removed',
   proves: `a disk goes on while the same package is installed over itself ${installations} times, as an upgrade is, and each installation snapshots it and grows it; a host that needs the package keeps it, and from one that does not it goes without a trace`,
   hosts: 2,
+  minutes: 90,
   async run(stage) {
     const { hosts, host, step, afterwards } = stage;
     await stage.haveCluster();

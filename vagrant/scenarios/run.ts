@@ -2,6 +2,7 @@
 import { join } from 'node:path';
 import { fenceEvents } from '../lab/fence.ts';
 import { IscsiTarget } from '../lab/target.ts';
+import { TimeLimitError, withinMinutes } from '../lab/time-limit.ts';
 import { InfrastructureError, type Vagrant } from '../lib/index.ts';
 import type { Scenario, Stage } from './scenario.ts';
 import { haveCluster } from './support/cluster.ts';
@@ -33,6 +34,7 @@ export interface RunOptions {
  * Tells each scenario's outcome as soon as it is known. After one that failed the hosts start anew, for the next one's sake.
  *
  * @throws InfrastructureError when the lab failed, not what is tried in it; logs are kept.
+ * @throws TimeLimitError if a scenario hangs.
  */
 export async function runScenarios(scenarios: readonly Scenario[], options: RunOptions): Promise<void> {
   const { vagrant, hosts, signal, print, onOutcome } = options;
@@ -48,7 +50,8 @@ export async function runScenarios(scenarios: readonly Scenario[], options: RunO
       ...(failure === undefined ? {} : { failure }),
     });
     try {
-      await runOne(scenario, options);
+      const { letter, minutes = 60 } = scenario;
+      await withinMinutes(`Scenario ${letter}`, minutes, signal, () => runOne(scenario, options));
       const outcome = ended();
       print(`  passed after ${outcome.seconds} s`);
       onOutcome(outcome);
@@ -62,6 +65,7 @@ export async function runScenarios(scenarios: readonly Scenario[], options: RunO
       print(`  logs, consoles and states of all machines are in ${folder}`);
       if (error instanceof InfrastructureError) throw error;
       onOutcome(ended(message));
+      if (error instanceof TimeLimitError) throw error;
       if (index < scenarios.length - 1) await restartHosts(options);
     }
   }

@@ -13,6 +13,8 @@ export interface Scenario {
   readonly proves: string;
   /** How many hosts it needs, 1 to 4; it is given all that there are. */
   readonly hosts: number;
+  /** Its time limit. Default: 60. */
+  readonly minutes?: number;
   /** Throws when something is not as it should be. */
   run(stage: Stage): Promise<void>;
 }

@@ -12,6 +12,7 @@ export const failover: Scenario = {
   title: `${rounds} hosts are lost, one after the other`,
   proves: 'the disk of a lost host runs elsewhere each time, after about the same time',
   hosts: 2,
+  minutes: 90,
   async run(stage) {
     const { hosts, host, step, afterwards } = stage;
     await step('a cluster without a fencing device', () => formCluster(hosts, 'storage'));

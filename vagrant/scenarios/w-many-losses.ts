@@ -20,6 +20,7 @@ export const manyLosses: Scenario = {
   proves:
     'the other host continues each time, also while it reads files in ways that crash Linux before 6.13',
   hosts: 2,
+  minutes: 15 + 5 * losses,
   async run(stage) {
     const { hosts, host, step, afterwards } = stage;
     const [survivor, lost] = [host(1), host(2)];
