@@ -52,7 +52,7 @@ test: root $(if $(FILES),,lint) test-tools
 test-all: root test-tools $(if $(FILES),,build/lab-package/.built lab-packages)
 	@$(NODE) test/run.ts --rest $(FILES)
 
-test-tools: build/fault-points/.built packages
+test-tools: build/fault-points/.built build/debian-root.list packages
 	@packaging/debian-packages $(PACKAGE_PACKAGES)
 
 simulate: build/Release/.built
@@ -109,6 +109,11 @@ clean:
 # The same tree that `make install` makes: demo, tests and benchmarks run what an admin runs.
 build/installed: build/bundles/.built packaging/launcher $(wildcard packaging/*.ts packaging/systemd/*)
 	$(NODE) packaging/install.ts build/bundles build/root
+	touch $@
+
+# corosync and its tools, which tests run without installing them.
+build/debian-root.list: packaging/carried/packages.ts | build/Release/.built
+	$(NODE) packaging/carried/fetch.ts
 	touch $@
 
 # The package that the lab's hosts install.

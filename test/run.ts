@@ -4,10 +4,10 @@
  * With `--rest` it runs what `make test` leaves out: tests with the tag `long`, and scenarios in a lab of virtual machines,
  * each of which counts as a test. FILE is the beginning of a path, or a part of it; with some, the lab stays away.
  */
-import { spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, readFileSync, rmSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { parseArgs } from 'node:util';
+import { supervise } from './support/supervise.ts';
 
 interface Counts {
   readonly passed: number;
@@ -37,6 +37,9 @@ const scenarios = ['a', 'b'];
 /** How many lines of an error are repeated at the end; the whole of it stands above. */
 const messageLines = 20;
 
+/** Milliseconds without output after which a part counts as hanging. */
+const silence = 900_000;
+
 const root = join(import.meta.dirname, '..');
 const build = join(root, 'build');
 mkdirSync(build, { recursive: true });
@@ -51,7 +54,7 @@ if (files.length === 0) {
   const minutes = values.rest ? 15 : 8;
   process.stdout.write(`On two processors this takes up to ${minutes} minutes.\n`);
 }
-const parts = [runVitest(), ...(hasLab ? [runLab()] : [])];
+const parts = [await runVitest(), ...(hasLab ? [await runLab()] : [])];
 const [passed, failed] = [sum(({ passed }) => passed), sum(({ failed }) => failed)];
 for (const failure of parts.flatMap(({ failures }) => failures)) process.stdout.write(`failed  ${failure}\n`);
 process.stdout.write(`${passed} passed, ${failed} failed\n`);
@@ -61,17 +64,17 @@ function sum(of: (counts: Counts) => number): number {
   return parts.reduce((total, counts) => total + of(counts), 0);
 }
 
-function runVitest(): Counts {
+async function runVitest(): Promise<Counts> {
   const report = join(build, `${target}-report.json`);
   rmSync(report, { force: true });
-  const { status } = spawnSync(
-    process.execPath,
+  const hasPassed = await supervise(
     [
       join(root, 'node_modules/vitest/vitest.mjs'),
       ...['run', `--tagsFilter=${values.rest ? '' : '!'}long`, '--includeTaskLocation'],
       ...['--reporter=default', '--reporter=json', `--outputFile.json=${report}`, ...files],
     ],
-    { cwd: root, stdio: 'inherit' },
+    root,
+    silence,
   );
   if (!existsSync(report)) return { passed: 0, failed: 1, failures: ['vitest'] };
   const { numPassedTests, numFailedTests, testResults } = JSON.parse(
@@ -90,7 +93,7 @@ function runVitest(): Counts {
     );
   });
   // A file that cannot even be loaded has no tests to fail.
-  const failed = status === 0 ? numFailedTests : Math.max(numFailedTests, 1);
+  const failed = hasPassed ? numFailedTests : Math.max(numFailedTests, 1);
   return { passed: numPassedTests, failed, failures };
 }
 
@@ -107,16 +110,13 @@ function withoutStack(message: string): string {
 }
 
 /** A lab that fails is a failure of each scenario that it should have run. */
-function runLab(): Counts {
+async function runLab(): Promise<Counts> {
   process.stdout.write(
     'Now two scenarios with virtual machines: 6 minutes, and 2 more to build their image once.\n',
   );
   const report = join(build, 'scenario-report.json');
   rmSync(report, { force: true });
-  spawnSync(process.execPath, [join(root, 'vagrant/scenarios/main.ts'), '--report', report, ...scenarios], {
-    cwd: root,
-    stdio: 'inherit',
-  });
+  await supervise([join(root, 'vagrant/scenarios/main.ts'), '--report', report, ...scenarios], root, silence);
   const outcomes = existsSync(report)
     ? (JSON.parse(readFileSync(report, 'utf8')) as readonly { failure?: string }[])
     : [];

@@ -10,8 +10,6 @@ import { join } from 'node:path';
 import type { Readable, Writable } from 'node:stream';
 import type { ClusterConfiguration } from '../../cluster/configuration.ts';
 import { formCorosyncConf } from '../../cluster/corosync-conf.ts';
-import { unpackDebianPackages } from '../../packaging/carried/debian.ts';
-import { debianPackages } from '../../packaging/carried/packages.ts';
 import { type Ended, runProcess } from '../support/xapi.ts';
 import { Corosync, hasEnded } from './corosync.ts';
 
@@ -46,7 +44,6 @@ export interface CorosyncNetwork extends AsyncDisposable {
 
 const build = join(import.meta.dirname, '../../build');
 const debian = join(build, 'debian-root');
-let isUnpacked = false;
 /** What a program of the machine needs to use libcpg; all else it has itself. */
 const libcpg = ['libcpg.so.4', 'libqb.so.100', 'libcorosync_common.so.4'];
 
@@ -58,8 +55,6 @@ export async function startCorosyncNetwork(
   count: number,
   { token = 1000, members = count }: { readonly token?: number; readonly members?: number } = {},
 ): Promise<CorosyncNetwork> {
-  if (!isUnpacked) unpackDebianPackages(debianPackages, join(build, 'debian'), debian);
-  isUnpacked = true;
   const network = new Network(count, token, members);
   try {
     await network.build();

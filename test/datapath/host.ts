@@ -164,8 +164,8 @@ export function useFolder(): Folder {
     });
     let left = list();
     // The kernel ends loop devices a moment after a lazy unmount, when no process has a file open there any more. A detach
-    // does not wait for a process that needs long to end.
-    for (let look = 0; left.loops.length + left.processes.length > 0 && look < 100; look += 1) {
+    // does not wait for a process that needs long to end. On a busy disk, the kernel's writeback delays both.
+    for (let look = 0; left.loops.length + left.processes.length > 0 && look < 900; look += 1) {
       await sleep(100);
       left = list();
     }

@@ -3,6 +3,7 @@ import { BaseSequencer, type TestSpecification } from 'vitest/node';
 /** Files that take longest, most of it waiting: they begin first, so that none is left alone at the end. */
 const first = [
   'cluster/monitor',
+  'ha/events',
   'check/repair',
   'cluster/members',
   'locks/stress',
