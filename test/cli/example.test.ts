@@ -36,6 +36,22 @@ it.each(examples)('prints what the manual shows for $words', async ({ words, out
   expect(shapeOf(shown(stdout) ?? '')).toBe(shapeOf(shown(output) ?? 'a table'));
 });
 
+it('shows one SR, and lists its volumes by name', async () => {
+  const rows = async (...words: string[]): Promise<string[]> =>
+    (await runCommand(host, ...words)).stdout.trimEnd().replaceAll(/ {2,}/g, '|').split('\n');
+  expect(await rows('sr', 'status', 'pool storage')).toEqual([
+    'SR|NAME|SIZE|FREE|USED|RUNNING|STATE',
+    expect.stringMatching(`^${host.uuid}.pool storage.+%.1.in order$`),
+  ]);
+  expect(await rows('volume', 'ls')).toEqual([
+    'NAME|KIND|SIZE|OWN SPACE|HERE|UUID',
+    expect.stringMatching(/^db01 data.disk.50 GiB.+B.runs.[\w-]{36}$/),
+    expect.stringMatching(/^web01 system.disk.20 GiB.+B.[\w-]{36}$/),
+    expect.stringMatching(/^web01 system @ .+snapshot.20 GiB.+B.[\w-]{36}$/),
+    expect.stringMatching(/^web01 test.disk.20 GiB.+B.[\w-]{36}$/),
+  ]);
+});
+
 it('knows an SR by the beginning of its uuid or its name, and asks where several can be meant', async () => {
   const listed = async (name: string): Promise<unknown> =>
     JSON.parse((await runCommand(host, 'sr', 'status', name, '--json')).stdout);
@@ -68,7 +84,7 @@ it('gives a terminal neither what it would obey, nor more than it has place for'
       '',
     );
   };
-  const coloured = await inTerminal({});
+  const coloured = await inTerminal({ NO_COLOR: '' });
   const plain = await inTerminal({ NO_COLOR: '1' });
   const json = (await runCommand(host, 'volume', 'ls', '--json')).stdout;
   await host.call('Volume.destroy', { sr, key });
