@@ -2,6 +2,8 @@
 export const hostPaths = {
   /** The state of this boot: attached SRs and active disks. */
   run: process.env.GFS2_SR_RUN_DIR ?? '/run/gfs2-iscsi-sr',
+  /** The state that outlives a boot. Only hosts with high availability have it. */
+  state: process.env.GFS2_SR_STATE_DIR ?? '/var/lib/gfs2-iscsi-sr',
   /** Where SRs with a filesystem of their own are mounted, each below its uuid. */
   mounts: process.env.GFS2_SR_MOUNT_DIR ?? '/run/sr-mount',
   /** The file with this host's iSCSI initiator name, shared with open-iscsi. */
@@ -18,6 +20,8 @@ export const hostPaths = {
   inventory: process.env.GFS2_SR_INVENTORY_FILE ?? '/etc/xensource-inventory',
   /** Whether this host is its pool's coordinator: `master`, or `slave:ADDRESS`. */
   poolRole: process.env.GFS2_SR_POOL_ROLE ?? '/etc/xensource/pool.conf',
+  /** The disks that xapi attaches at boot. */
+  staticVdis: process.env.GFS2_SR_STATIC_VDIS_DIR ?? '/etc/xensource/static-vdis',
   /** The socket of xapi. */
   xapi: process.env.GFS2_SR_XAPI_SOCKET ?? '/var/lib/xcp/xapi',
 } as const;

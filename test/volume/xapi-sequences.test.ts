@@ -1,5 +1,6 @@
 import { execFileSync } from 'node:child_process';
-import { join } from 'node:path';
+import { existsSync, mkdirSync, readdirSync, statSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { checkConsistent } from '../support/consistency.ts';
 import { fill, runs } from '../support/disk.ts';
@@ -167,6 +168,50 @@ it('the hosts of a pool keep the CHAP secret of an SR when one of their PBDs is 
   expect(secrets.get(kept)).toBe('S3cret$Marker');
   expect(JSON.stringify(answer)).not.toContain('Marker');
   expect(await host.call('SR.attach', { configuration: answer })).toBe(host.uuid);
+});
+
+it('a heartbeat SR with CHAP is attached at boot without xapi, and its secret stays only while a boot needs it', async () => {
+  using host = new VolumeHost();
+  const secret = crypto.randomUUID();
+  const [socket, state, vdi] = [
+    join(host.folder, 'xapi'),
+    join(host.folder, 'state'),
+    join(host.folder, 'vdis/0'),
+  ];
+  Object.assign(host.environment, {
+    GFS2_SR_XAPI_SOCKET: socket,
+    GFS2_SR_STATE_DIR: state,
+    GFS2_SR_STATIC_VDIS_DIR: dirname(vdi),
+  });
+  const sr = await host.makeSr({});
+  const configuration = {
+    provider: 'path',
+    path: host.path,
+    sr_uuid: sr,
+    chapuser: 'pool',
+    chappassword_shared_secret: secret,
+  };
+  const attachStatic = () =>
+    host.callByPlace(
+      'SR.attach',
+      'static-vdis',
+      ...Object.entries(configuration).flatMap((pair) => ['--configuration', ...pair]),
+    );
+  {
+    await using _xapi = await serveFakeXenApi(socket, new Map([[secret, 'S3cret$Marker']]));
+    await host.call('SR.attach', { configuration });
+    expect(existsSync(state)).toBe(false);
+    await attachStatic();
+  }
+  mkdirSync(vdi, { recursive: true });
+  writeFileSync(join(vdi, 'reason'), 'HA statefile');
+  writeFileSync(join(vdi, 'device-config'), JSON.stringify(configuration));
+  await host.call('SR.detach', { sr });
+  expect(await attachStatic()).toBe(sr);
+  expect(statSync(join(state, 'secrets', secret)).mode & 0o777).toBe(0o600);
+  writeFileSync(join(vdi, 'delete-next-boot'), '');
+  await host.call('SR.detach', { sr });
+  expect(readdirSync(join(state, 'secrets'))).toEqual([]);
 });
 
 it('a destroyed SR leaves no CHAP secret in xapi, except those that another SR uses', async () => {

@@ -11,13 +11,15 @@ import { loadProvider } from '../providers/index.ts';
 
 /**
  * SR.attach: attaches an SR to this host. Its handle is its uuid. Safe to repeat. It needs only the kernel of the
- * host, because it runs at boot before xapi. Only CHAP secrets come from xapi.
+ * host, because it runs at boot before xapi. CHAP secrets come from xapi, or at boot from their copies.
  *
  * @throws PluginError `InvalidConfiguration`, `InvalidPath`, `SRUnreachable`, `AttachedElsewhere`,
  * `SecretUnknown`, `NotSupported`.
  */
 export const attach: Handler<'SR.attach'> = async (parameters) => {
-  const configuration = await revealSecrets(parameters.configuration);
+  const configuration = await revealSecrets(parameters.configuration, {
+    isForBoot: parameters.dbg === 'static-vdis',
+  });
   const { provider } = parseDeviceConfig(configuration);
   const ignored = unknownKeys(configuration);
   if (ignored.length > 0)

@@ -2,6 +2,7 @@ import { PluginError } from '../../src/smapi/errors.ts';
 import type { Handler } from '../../src/smapi/interface.ts';
 import { type AttachedSr, findAttached } from '../attached/attached.ts';
 import { forgetAttached } from '../attached/record.ts';
+import { removeUnusedCopies } from '../config/boot-secrets.ts';
 import { loadProvider, loadProviders } from '../providers/index.ts';
 
 /** Finds an SR that a dead call mounted on this host, but did not record as attached. */
@@ -30,5 +31,6 @@ export const detach: Handler<'SR.detach'> = async ({ sr }) => {
     if (!isInUse || !(await stopBackgroundTasks(attached.uuid))) throw error;
     await provider.detach(attached);
   }
+  removeUnusedCopies();
   forgetAttached(attached.uuid);
 };

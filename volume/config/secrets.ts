@@ -24,13 +24,17 @@ function referencesOf(key: string): readonly [own: string, shared: string] {
 /**
  * Adds the values of the secrets that a device-config names.
  *
+ * @param options.isForBoot whether the same call is made at boot, without xapi.
  * @throws PluginError `SecretUnknown`.
  */
-export async function revealSecrets(configuration: Configuration): Promise<Configuration> {
+export async function revealSecrets(
+  configuration: Configuration,
+  { isForBoot = false } = {},
+): Promise<Configuration> {
   const revealed: Record<string, string> = { ...configuration };
   for (const key of secretKeys) {
     const uuid = findReference(configuration, key);
-    if (uuid !== undefined) revealed[key] = await readSecretOf(key, uuid);
+    if (uuid !== undefined) revealed[key] = await readSecretOf(key, uuid, isForBoot);
   }
   return revealed;
 }
@@ -104,10 +108,12 @@ function findReference(configuration: Configuration, key: string): string | unde
     .find((uuid) => uuid !== '');
 }
 
-async function readSecretOf(key: string, uuid: string): Promise<string> {
+async function readSecretOf(key: string, uuid: string, isForBoot: boolean): Promise<string> {
   const { readSecret } = await import('../../src/xen-api.ts');
   try {
-    return await readSecret(uuid);
+    if (!isForBoot) return await readSecret(uuid);
+    const { readWithCopy } = await import('./boot-secrets.ts');
+    return await readWithCopy(uuid, readSecret);
   } catch (error) {
     const reason = messageOf(error);
     throw new PluginError(
