@@ -5,7 +5,7 @@
     {
       "target_name": "all_addons",
       "type": "none",
-      "dependencies": ["native/binding.gyp:iscsi_initiator", "posix", "loop", "group", "relay", "bound-command", "scsi-command", "follow-kernel-log", "start", "take-connection", "wait_for_space", "kill_only_when_sure"]
+      "dependencies": ["native/binding.gyp:iscsi_initiator", "posix", "loop", "group", "relay", "bound-command", "scsi-command", "follow-kernel-log", "ha-script", "start", "take-connection", "wait_for_space", "kill_only_when_sure"]
     },
     {
       "target_name": "posix",
@@ -39,6 +39,13 @@
       "target_name": "follow-kernel-log",
       "type": "executable",
       "sources": ["cluster/monitor/follow-kernel-log.cc"],
+      "cflags": ["-Wall", "-Wextra", "-Werror", "-Os"],
+      "ldflags": ["-static", "-s"]
+    },
+    {
+      "target_name": "ha-script",
+      "type": "executable",
+      "sources": ["cluster/ha/script.cc"],
       "cflags": ["-Wall", "-Wextra", "-Werror", "-Os"],
       "ldflags": ["-static", "-s"]
     },

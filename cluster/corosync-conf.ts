@@ -49,6 +49,17 @@ export function configuredHosts(text: string): readonly number[] {
   return [...text.matchAll(/^\s*nodeid:\s*(\d+)/gm)].map(([, id]) => Number(id));
 }
 
+/** The numbers of those hosts, by each of their addresses. */
+export function hostsByAddress(text: string): ReadonlyMap<string, number> {
+  return new Map(
+    [...text.matchAll(/^\s*node\s*\{([^}]*)\}/gm)].flatMap(([, node = '']) =>
+      configuredHosts(node).flatMap((id) =>
+        [...node.matchAll(/^\s*ring\d_addr:\s*(\S+)/gm)].map(([, address = '']) => [address, id] as const),
+      ),
+    ),
+  );
+}
+
 /** The milliseconds of silence until a host counts as lost. Undefined if the file does not set it. */
 export function tokenOf(text: string): number | undefined {
   const [, token] = /^\s*token:\s*(\d+)/m.exec(text) ?? [];

@@ -9,6 +9,7 @@ import { readFencing } from './fencing.ts';
 import { clusterFilesystems } from './filesystems.ts';
 import { readGuardedLuns } from './guard/guarded-luns.ts';
 import { askMonitor, type GuardedLun } from './guard/requests.ts';
+import { askHaStatus, type LocalHaStatus } from './ha-status.ts';
 import { hostFiles } from './host-files.ts';
 import { collectLockspaceFacts, waitSentence } from './lockspaces.ts';
 import { checkRequirements } from './requirements.ts';
@@ -40,6 +41,8 @@ export interface ClusterState {
   readonly guardedLuns: readonly GuardedLun[];
   /** Mount points of clustered gfs2 filesystems. */
   readonly mounts: readonly string[];
+  /** Set while high availability is on. */
+  readonly ha?: LocalHaStatus;
   /** Why no SR can be attached here, as a sentence. */
   readonly problem?: string;
 }
@@ -70,6 +73,10 @@ export async function clusterState(): Promise<ClusterState> {
     });
   });
   const known = lockspaces.status === 'fulfilled' ? (lockspaces.value ?? []) : [];
+  const ha = await askHaStatus(found?.members ?? []).catch(({ message }: Error) => ({
+    unproven: [],
+    problems: [`The state of high availability is unknown: ${message}`],
+  }));
   return {
     setUp: existsSync(hostFiles.corosyncKey),
     corosync: stateOf(corosync, 'corosync-cmapctl'),
@@ -85,6 +92,7 @@ export async function clusterState(): Promise<ClusterState> {
     ),
     guardedLuns: guardedLuns.status === 'fulfilled' ? guardedLuns.value : [],
     mounts: clusterFilesystems().flatMap(({ mountPoints }) => mountPoints),
+    ...(ha === undefined ? {} : { ha }),
     ...(problem === undefined ? {} : { problem }),
   };
 }

@@ -18,9 +18,10 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
+import { stackFolder } from '../cluster/ha/stack.ts';
 import { posix } from '../src/posix/index.ts';
 import { plugins, programs } from './plugins.ts';
-import { addons, copyExecutable, copyProgram, linkEntries } from './program.ts';
+import { addons, copyExecutable, copyProgram, linkEntries, linkScripts } from './program.ts';
 import { userFiles } from './user-files.ts';
 
 const root = join(import.meta.dirname, '..');
@@ -43,6 +44,8 @@ function install(bundleFolder: string, destdir: string): void {
       mkdirSync(folder, { recursive: true });
       putInPlace(linkEntries(plugin, stage), join(folder, plugin.name));
     }
+    mkdirSync(dirname(join(destdir, stackFolder)), { recursive: true });
+    putInPlace(linkScripts(join(stage, 'cluster-stack')), join(destdir, stackFolder));
     mkdirSync(join(destdir, 'usr/sbin'), { recursive: true });
     for (const { name } of programs) {
       symlinkSync('../libexec/gfs2-iscsi-sr/launcher', join(stage, name));

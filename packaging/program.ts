@@ -1,6 +1,15 @@
 /** The folder of the installed program: bundles, addons, the launcher, and the private runtime. */
-import { chmodSync, copyFileSync, globSync, mkdirSync, realpathSync, symlinkSync } from 'node:fs';
+import {
+  chmodSync,
+  copyFileSync,
+  globSync,
+  mkdirSync,
+  realpathSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { basename, join } from 'node:path';
+import { scriptNames } from '../cluster/ha/stack.ts';
 import { type CallName, entryName } from '../src/smapi/interface.ts';
 import type { InstalledPlugin } from './plugins.ts';
 
@@ -23,7 +32,8 @@ const preloaded = ['wait_for_space', 'kill_only_when_sure'].map((name) =>
 export function copyProgram(bundles: string, program: string): void {
   copyParts(bundles, program);
   copyExecutable(join(root, 'packaging/launcher'), join(program, 'launcher'));
-  copyExecutable(join(root, 'build/Release/relay'), join(program, 'relay'));
+  for (const name of ['relay', 'ha-script'])
+    copyExecutable(join(root, 'build/Release', name), join(program, name));
   mkdirSync(join(program, 'runtime'), { recursive: true });
   copyExecutable(process.execPath, join(program, 'runtime/node'));
 }
@@ -47,6 +57,15 @@ export function linkEntries({ name, calls }: InstalledPlugin, folder: string): s
     symlinkSync('../../../gfs2-iscsi-sr/launcher', join(entries, entryName(call)));
   }
   return entries;
+}
+
+/** Creates the folder of the cluster stack for xapi's high availability. */
+export function linkScripts(folder: string): string {
+  mkdirSync(folder, { recursive: true });
+  for (const name of scriptNames) symlinkSync('../../../gfs2-iscsi-sr/ha-script', join(folder, name));
+  // The redo log must be on a LUN, so that a fence also stops the writes of a lost coordinator.
+  writeFileSync(join(folder, 'ha_supported_srs'), 'gfs2\n');
+  return folder;
 }
 
 /** Copies an executable. If it is a link, copies its target. */

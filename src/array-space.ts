@@ -3,11 +3,11 @@
  * for each filesystem. The host's monitor writes the files (`cluster/array-space`). Other programs only read
  * them, and query no array.
  */
-import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { removeFile, writeFileAtomically } from './atomic-file.ts';
 import { hostPaths } from './host-paths.ts';
 import { mountOf } from './mounts.ts';
+import { makeHostFolder } from './own-folder.ts';
 import { listFolder, readText } from './proc.ts';
 
 export interface ArraySpace {
@@ -43,7 +43,7 @@ export function arraySpaceOf(path: string): ArraySpace | undefined {
 }
 
 export function noteArraySpace(device: string, space: ArraySpace): void {
-  mkdirSync(folder(), { recursive: true, mode: 0o700 });
+  makeHostFolder(folder());
   writeFileAtomically(join(folder(), device), `${JSON.stringify(space)}\n`);
 }
 

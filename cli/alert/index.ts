@@ -15,6 +15,7 @@ const messages: Partial<Record<Problem['kind'], readonly [name: string, priority
   storage: ['GFS2_SR_UNUSABLE', 2],
   full: ['GFS2_SR_FULL', 2],
   cluster: ['GFS2_CLUSTER_INCOMPLETE', 2],
+  ha: ['GFS2_HA_INCOMPLETE', 2],
   catalog: ['GFS2_SR_CATALOG', 3],
   'nearly-full': ['GFS2_SR_NEARLY_FULL', 3],
   paths: ['GFS2_PATHS_LOST', 3],

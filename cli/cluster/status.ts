@@ -51,6 +51,7 @@ function describe(state: ClusterState, terminal: Terminal): readonly string[] {
       why === undefined ? [] : linesFor(terminal, `${scsiId}: ${why}`),
     ),
     ...(members.length + lockspaces.length === 0 ? [] : ['']),
+    ...(state.ha?.problems ?? []).flatMap((sentence) => linesFor(terminal, sentence)),
     ...mounts.map((mount) => `gfs2 is mounted at ${mount}.`),
     ...linesFor(
       terminal,
@@ -62,10 +63,10 @@ function describe(state: ClusterState, terminal: Terminal): readonly string[] {
 }
 
 /** A summary of the cluster. */
-export function clusterLine({ name, setUp, quorate, members = [] }: ClusterState): string {
+export function clusterLine({ name, setUp, quorate, members = [], ha }: ClusterState): string {
   if (name === undefined) return setUp ? 'set up here, but not running' : 'not set up on this host';
   const online = members.filter((member) => member.online).length;
-  return `${name}: ${quorate ? 'quorate' : 'NOT QUORATE'}, ${online} of ${members.length} hosts online`;
+  return `${name}: ${quorate ? 'quorate' : 'NOT QUORATE'}, ${online} of ${members.length} hosts online${ha === undefined ? '' : ', high availability on'}`;
 }
 
 function describeMember({ nodeId, online, links }: Member, state: ClusterState): string {

@@ -44,7 +44,8 @@ export function clusterProblems(cluster: FoundCluster): readonly Problem[] {
           },
         ],
   );
-  return [...unguarded, ...members.flatMap(memberProblems)];
+  const ofHa = (cluster.ha?.problems ?? []).map((sentence): Problem => ({ kind: 'ha', sentence }));
+  return [...unguarded, ...ofHa, ...members.flatMap(memberProblems)];
 }
 
 function memberProblems({ name, online, links }: CorosyncMember): readonly Problem[] {

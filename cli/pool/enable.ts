@@ -1,4 +1,5 @@
 import { bringUpCluster } from '../../cluster/pool/bring-up.ts';
+import { loadStack } from '../../cluster/pool/load-stack.ts';
 import { withXenApi } from '../../src/xen-api.ts';
 import { readFlags } from '../command/index.ts';
 import type { Terminal } from '../text/terminal.ts';
@@ -10,5 +11,6 @@ export const poolTimeout = 900_000;
 export async function enable(args: readonly string[], { print, note }: Terminal): Promise<void> {
   readFlags(args, []);
   await withXenApi(poolTimeout, (xapi) => bringUpCluster(xapi, note));
+  await loadStack(note);
   print('All hosts of the pool are in the cluster; see gfs2-sr pool status.');
 }

@@ -11,18 +11,24 @@ import type { HostCalls } from '../../cluster/pool/host-calls.ts';
 import { readKey } from '../../cluster/pool/key.ts';
 import { planCluster } from '../../cluster/pool/plan.ts';
 import { readPool } from '../../cluster/pool/pool.ts';
+import { deselectStack, readStackSetting, selectStack } from '../../cluster/pool/stack-setting.ts';
 import { clusterState } from '../../cluster/status.ts';
 import packageJson from '../../package.json' with { type: 'json' };
+import { run } from '../../src/commands/run.ts';
 import { readInitiatorName } from '../../src/iscsi/initiator-name.ts';
 import { messageOf } from '../../src/text/error-message.ts';
 import { withXenApi } from '../../src/xen-api.ts';
 import { findIssues } from '../preflight/index.ts';
+import { hasWatchdogForHa } from '../preflight/machine.ts';
 
 const { version } = packageJson;
 /** Milliseconds for a request to xapi. */
 const limit = 30_000;
 
-const calls: { readonly [Name in keyof HostCalls]: () => Promise<HostCalls[Name]> } = {
+type Arguments = Readonly<Record<string, string>>;
+
+const calls: { readonly [Name in keyof HostCalls]: (args: Arguments) => Promise<HostCalls[Name]> } = {
+  grow: async (args) => await (await import('../../volume/growth/other-host.ts')).answerGrowth(args),
   async look() {
     const findings = await findIssues();
     return {
@@ -41,6 +47,7 @@ const calls: { readonly [Name in keyof HostCalls]: () => Promise<HostCalls[Name]
       planCluster(await readPool(xapi), await readKey(xapi)),
     );
     const { restartNeeded } = await setUpCluster(plan);
+    selectStack();
     return { digest: digest(), runsWithAnother: restartNeeded };
   },
   async reload() {
@@ -50,9 +57,20 @@ const calls: { readonly [Name in keyof HostCalls]: () => Promise<HostCalls[Name]
   start: () => startCluster(),
   async stop() {
     await stopCluster();
+    deselectStack();
     return {};
   },
-  status: async () => ({ version, digest: digest(), cluster: await clusterState() }),
+  status: async () => ({
+    version,
+    digest: digest(),
+    cluster: await clusterState(),
+    stack: readStackSetting(),
+    hasWatchdog: await hasWatchdogForHa(),
+  }),
+  async 'restart-xapi'() {
+    await run('systemctl', ['--no-block', 'restart', 'xapi.service']);
+    return {};
+  },
 };
 
 /** A digest of the files that must be equal on all hosts. */
@@ -72,10 +90,16 @@ async function main(request: string): Promise<string> {
   const name = /<methodName>([a-z-]+)<\/methodName>/.exec(request)?.[1] ?? '';
   if (!Object.hasOwn(calls, name)) return failure(`gfs2-iscsi-sr ${version} there has no call "${name}"`);
   try {
-    return success(JSON.stringify(await calls[name as keyof HostCalls]()));
+    return success(JSON.stringify(await calls[name as keyof HostCalls](argumentsOf(request))));
   } catch (error) {
     return failure(messageOf(error));
   }
+}
+
+/** Reads the arguments of a call. They are uuids and numbers, so XML escapes nothing in them. */
+function argumentsOf(request: string): Arguments {
+  const members = request.matchAll(/<name>(\w+)<\/name>\s*<value>(?:<string>)?([^<]*)</g);
+  return Object.fromEntries(members.map(([, name = '', value = '']) => [name, value]));
 }
 
 function success(value: string): string {

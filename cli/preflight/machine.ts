@@ -1,5 +1,5 @@
 /** Checks the machine: memory, clock, watchdog, and the host's own programs. */
-import { existsSync } from 'node:fs';
+import { existsSync, statSync } from 'node:fs';
 import { hasCommand } from '../../src/commands/find-command.ts';
 import { hostPaths } from '../../src/host-paths.ts';
 import { posix } from '../../src/posix/index.ts';
@@ -88,6 +88,12 @@ async function watchdog(): Promise<Finding> {
     found: 'none, so this host stays down if it hangs',
     mend: 'reset it by hand then, or give gfs2-sr cluster set-up a fencing device for it, such as its IPMI',
   };
+}
+
+/** Whether this host has a watchdog, or the monitor can load that of Xen. */
+export async function hasWatchdogForHa(): Promise<boolean> {
+  if (statSync('/dev/watchdog', { throwIfNoEntry: false })?.isCharacterDevice()) return true;
+  return existsSync('/proc/xen/capabilities') && (await moduleAvailability('xen_wdt')) === 'loadable';
 }
 
 /**

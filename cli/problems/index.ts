@@ -12,6 +12,8 @@ export const kinds = [
   'cluster',
   /** The volumes of an SR cannot be created or changed. */
   'catalog',
+  /** High availability would not restart some VMs. */
+  'ha',
   /** A check failed. */
   'unknown',
   /** Space is running out. */

@@ -1,11 +1,10 @@
 /** Requests of other processes on this host to the monitor, over its socket: a line of JSON each way. */
-import { chmodSync, rmSync } from 'node:fs';
-import { connect, createServer, type Server, type Socket } from 'node:net';
-import { dirname } from 'node:path';
+import { connect, type Server } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { hostPaths } from '../../src/host-paths.ts';
-import { makeHostFolder } from '../../src/own-folder.ts';
+import { serveSocket } from '../../src/request-socket.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
+import type { HaSummary } from '../ha/index.ts';
 
 /** The state of this host's registration on a LUN. */
 export interface GuardedLun {
@@ -34,6 +33,10 @@ export type Request =
   | { readonly call: 'doubt' }
   /** Makes all hosts read again how corosync counts votes. */
   | { readonly call: 'recount' }
+  /** The state of high availability; null while it is off. */
+  | { readonly call: 'ha' }
+  /** Tells high availability that the hosts that were lost without a lease are off. */
+  | { readonly call: 'confirm-off' }
   /** Makes an invitation for another host. */
   | { readonly call: 'invite' }
   /** Removes this host from the cluster after its cluster has stopped. */
@@ -46,59 +49,30 @@ export type AnswerTo<Call extends Request['call']> = Call extends 'invite'
   ? string
   : Call extends 'doubt'
     ? boolean
-    : readonly GuardedLun[];
+    : Call extends 'ha'
+      ? HaSummary | null
+      : readonly GuardedLun[];
 
 type Answer =
   | { readonly value: AnswerTo<Request['call']> }
   | { readonly error: { readonly name: string; readonly message: string } };
 
 const socketPath = (): string => `${hostPaths.run}/monitor.socket`;
-/** Characters of a request. */
-const longest = 1_000;
 
 /** Answers requests for as long as the server is open. */
-export async function serveRequests(
+export function serveRequests(
   answer: (request: Request) => Promise<AnswerTo<Request['call']>>,
 ): Promise<Server> {
-  const path = socketPath();
-  makeHostFolder(dirname(path));
-  // Of a monitor that died: systemd starts one at a time.
-  rmSync(path, { force: true });
-  const server = createServer({ allowHalfOpen: true }, (socket) => {
-    socket.on('error', () => {});
-    void reply(socket, answer);
+  return serveSocket(socketPath(), async (request) => {
+    let said: Answer;
+    try {
+      said = { value: await answer(JSON.parse(await request) as Request) };
+    } catch (error) {
+      const { name, message } = error as Error;
+      said = { error: { name, message } };
+    }
+    return `${JSON.stringify(said)}\n`;
   });
-  await new Promise<void>((resolve, reject) => {
-    server.once('error', reject);
-    server.listen(path, resolve);
-  });
-  chmodSync(path, 0o600);
-  return server;
-}
-
-async function reply(
-  socket: Socket,
-  answer: (request: Request) => Promise<AnswerTo<Request['call']>>,
-): Promise<void> {
-  let said: Answer;
-  try {
-    const request = await readRequest(socket);
-    said = { value: await answer(JSON.parse(request) as Request) };
-  } catch (error) {
-    const { name, message } = error as Error;
-    said = { error: { name, message } };
-  }
-  socket.end(`${JSON.stringify(said)}\n`);
-}
-
-/** Leaves the socket open for the answer, as `text` would not. */
-async function readRequest(socket: Socket): Promise<string> {
-  let request = '';
-  for await (const chunk of socket.setEncoding('utf8').iterator({ destroyOnReturn: false })) {
-    request += chunk;
-    if (request.length > longest) throw new PluginError('InvalidRequest', 'The request is too long.');
-  }
-  return request;
 }
 
 /**

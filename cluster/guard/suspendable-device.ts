@@ -83,7 +83,7 @@ async function suspend(name: string): Promise<void> {
 /** Resumes the I/O to a LUN, unless its array has no space. */
 export async function resumeIo(scsiId: string): Promise<void> {
   if (!isSuspended(scsiId)) return;
-  const device = readText(`/sys/block/${findDevice(scsiId)}/dev`) ?? '';
+  const device = deviceNumberOf(scsiId) ?? '';
   if (readArraySpace(device)?.refusal === undefined) await dmsetup('resume', nameOf(scsiId));
 }
 
@@ -97,6 +97,12 @@ export async function growSuspendable(scsiId: string): Promise<void> {
   if (isSuspended(scsiId)) return;
   await suspendIo(scsiId);
   await resumeIo(scsiId);
+}
+
+/** The number of a LUN's device, such as `253:3`. */
+export function deviceNumberOf(scsiId: string): string | undefined {
+  const device = findDevice(scsiId);
+  return device && readText(`/sys/block/${device}/dev`);
 }
 
 function isSuspended(scsiId: string): boolean {

@@ -59,6 +59,8 @@ async function bringInStep(xapi: XenApi): Promise<readonly CorosyncMember[]> {
   if (!isEnabled(pool)) return [];
   // High availability can be switched on at any time.
   refuseHa(pool);
+  // xapi refuses changes of its hosts then.
+  if (pool.ha !== undefined) return [];
   const newcomers = await findNewcomers(xapi, pool);
   if (newcomers.length === 0 && (await isInStep(xapi, pool))) return [];
   const leaving = await leavingHosts(pool);

@@ -4,11 +4,11 @@ import { existsSync, readFileSync } from 'node:fs';
 import { basename } from 'node:path';
 import { listDiskPaths } from '../../scsi/disks/paths.ts';
 import { readInstance } from '../../scsi/disks/sysfs.ts';
-import { run } from '../../src/commands/run.ts';
 import { hostPaths } from '../../src/host-paths.ts';
 import { log } from '../../src/posix/log.ts';
 import { readText } from '../../src/proc.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
+import { isShuttingDown } from '../../src/systemd/shutdown.ts';
 import { askCorosync } from '../corosync.ts';
 import { configuredHosts } from '../corosync-conf.ts';
 import { askDlm, dlmDaemon, kernelLockspaces } from '../dlm.ts';
@@ -69,11 +69,7 @@ async function hasLeftoverLocks(): Promise<boolean> {
   // Its file may only be unreadable now. A reset would then hit a healthy host.
   if ((await askDlm()) !== undefined) return false;
   // A shutdown ends them.
-  const { stdout } = await run('systemctl', ['is-system-running'], {
-    timeout: 10_000,
-    expect: [0, 1, 2, 3, 4],
-  });
-  return stdout.trim() !== 'stopping';
+  return !(await isShuttingDown());
 }
 
 async function askCluster(): Promise<ClusterFacts> {

@@ -18,6 +18,8 @@ export class LunRegistration {
   readonly key: Key;
   /** When this host last saw its key on the LUN; monotonic. */
   seenAt = Number.NEGATIVE_INFINITY;
+  /** The last reading that had this host's key: when it began, and the other keys. */
+  reading: { readonly at: number; readonly others: readonly Key[] } | undefined;
   /** Since when the LUN does not answer; monotonic. */
   silentSince: number | undefined;
   /** Whether the LUN had a reservation when this host last read it. Only then do writes of unregistered paths fail. */

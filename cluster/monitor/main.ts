@@ -6,18 +6,23 @@ import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { log } from '../../src/posix/log.ts';
 import { notifySystemd } from '../../src/systemd/notify.ts';
+import { isShuttingDown } from '../../src/systemd/shutdown.ts';
 import { ArraySpaceMonitor } from '../array-space/monitor.ts';
 import { mountedLuns } from '../array-space/mounted-luns.ts';
 import { type AnswerTo, type Request, serveRequests } from '../guard/requests.ts';
 import { resumeIoOf, suspendIoOf } from '../guard/suspendable-device.ts';
+import { serveScripts } from '../ha/script-socket.ts';
+import { followXapi } from '../ha/xapi-health.ts';
 import { hostFiles } from '../host-files.ts';
 import { Invitations } from '../members/invitations.ts';
 import { KernelPath } from '../reservations/index.ts';
 import { followPool } from './follow-pool.ts';
+import { haHost } from './ha-host.ts';
 import { followKernelFaults } from './kernel-faults.ts';
 import { kernelHost } from './kernel-host.ts';
 import { Monitor } from './monitor.ts';
 import { Watchdog } from './watchdog.ts';
+import { xapiService } from './xapi-service.ts';
 
 /** Milliseconds between two signs of life. */
 const beat = 2_000;
@@ -26,6 +31,7 @@ async function main(): Promise<void> {
   const monitor = new Monitor(kernelHost);
   const invitations = new Invitations(monitor.members, () => readFileSync(hostFiles.corosyncKey));
   const watchdog = new Watchdog();
+  const ha = monitor.addHa(haHost(watchdog));
   const arraySpace = new ArraySpaceMonitor({
     luns: mountedLuns,
     openPath: ({ name, address }) => new KernelPath(`${name} (${address})`, `/dev/${name}`),
@@ -41,13 +47,18 @@ async function main(): Promise<void> {
   for (const signal of ['SIGTERM', 'SIGINT'] as const) process.on(signal, () => ending.abort());
   const server = await serveRequests(async (request) => {
     if (request.call === 'resume') arraySpace.resume(request.device);
+    if (request.call === 'ha') return ha.summary ?? null;
+    if (request.call === 'confirm-off') await ha.confirmOff();
     return await answer(monitor, invitations, request);
   });
+  const scripts = await serveScripts(ha.scripts);
   const following = [
     monitor.followCluster(ending.signal),
     monitor.luns.watch(ending.signal),
     monitor.followMembers(ending.signal),
     monitor.stalemate.watch(ending.signal),
+    ha.follow(ending.signal),
+    followXapi(ha, xapiService, kernelHost.reset, ending.signal),
     followPool(ending.signal),
     followKernelFaults(
       () => monitor.luns.list.length > 0,
@@ -59,11 +70,13 @@ async function main(): Promise<void> {
   notifySystemd('READY=1');
   while (!ending.signal.aborted) {
     notifySystemd('WATCHDOG=1');
-    if (monitor.luns.list.length > 0) watchdog.feed();
-    else watchdog.rest();
+    watchdog.update(ha.lease.state, monitor.luns.list.length > 0);
     await sleep(beat, undefined, { signal: ending.signal }).catch(() => {});
   }
-  watchdog.rest();
+  if (ha.replica.state !== undefined && (await isShuttingDown().catch(() => false))) await ha.leave();
+  // With a lease, the watchdog resets this host unless a new monitor starts.
+  watchdog.update(ha.lease.state, false);
+  scripts.close();
   server.close();
   await Promise.race([Promise.all(following), sleep(beat)]);
 }

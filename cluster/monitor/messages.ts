@@ -1,4 +1,6 @@
 /** The messages that the monitors of a cluster send to their group. */
+import type { HaTask } from '../ha/ports.ts';
+import { isHaState } from '../ha/state.ts';
 import type { MembersTask } from '../members/members.ts';
 import type { StalemateTask } from './stalemate.ts';
 
@@ -10,6 +12,7 @@ export type Task =
   | { readonly register: string }
   /** Check if any host reaches a LUN. */
   | { readonly reach: string }
+  | HaTask
   | StalemateTask
   | MembersTask;
 
@@ -61,6 +64,7 @@ function isTask(task: unknown): task is Task {
     ('reach' in task && typeof task.reach === 'string') ||
     ('goesOn' in task && typeof task.goesOn === 'number') ||
     ('adopt' in task && typeof task.adopt === 'object') ||
+    ('ha' in task && (task.ha === null || isHaState(task.ha))) ||
     'recount' in task
   );
 }

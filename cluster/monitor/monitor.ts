@@ -2,6 +2,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { log } from '../../src/posix/log.ts';
 import type { Group } from '../group/index.ts';
+import { HighAvailability } from '../ha/index.ts';
+import type { HaHost, HaTask } from '../ha/ports.ts';
 import { Members, type MembersHost, type MembersTask } from '../members/members.ts';
 import { type ClusterFacts, Contact } from './contact.ts';
 import { Luns, type LunsHost } from './luns.ts';
@@ -31,6 +33,7 @@ export class Monitor {
   readonly luns: Luns;
   readonly #host: Host;
   readonly #contact = new Contact();
+  #ha: HighAvailability | undefined;
   /** How often hosts have joined or left. */
   #changes = 0;
   /** Ends the pause before the next check of the member list. */
@@ -44,6 +47,19 @@ export class Monitor {
       const { peers, facts } = this.#contact.inTouch();
       await peers.ask({ goesOn: facts.nodeId });
     });
+  }
+
+  /** Lets this monitor take part in xapi's high availability. */
+  addHa(host: HaHost): HighAvailability {
+    const contact = this.#contact;
+    this.#ha = new HighAvailability(host, {
+      quorum: contact.quorum,
+      ask: (task) => contact.inTouch().peers.ask(task),
+      tell: (task) => contact.inTouch().peers.tell(task),
+      hasAllMessages: () => contact.hasAllMessages(),
+      lastReading: (scsiId) => this.luns.lastReading(scsiId),
+    });
+    return this.#ha;
   }
 
   /** Follows the cluster while the process lives. */
@@ -132,6 +148,7 @@ export class Monitor {
     this.#changes += 1;
     this.#contact.quorum.update(hosts, performance.now());
     this.luns.updateWrites();
+    this.#ha?.noteMembership();
     this.#change.abort();
     // Hosts may have been added.
     void this.#learn().catch(() => {});
@@ -144,11 +161,12 @@ export class Monitor {
     return this.#takeNote(task);
   }
 
-  async #takeNote(task: MembersTask | StalemateTask): Promise<Outcome> {
+  async #takeNote(task: MembersTask | StalemateTask | HaTask): Promise<Outcome> {
     try {
       const { facts } = this.#contact.inTouch();
       if ('goesOn' in task) await this.stalemate.handle(task, facts.nodeId);
       else if ('adopt' in task) await this.members.adopt(task.adopt, facts.nodeId);
+      else if ('ha' in task) await this.#ha?.replica.receive(task);
       else await this.#learn();
       return { done: [], failed: {} };
     } catch (error) {

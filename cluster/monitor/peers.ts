@@ -107,6 +107,11 @@ export class Peers {
     }
   }
 
+  /** Sends a task to every host, and ignores the answers. */
+  async tell(task: Task): Promise<void> {
+    await this.#say({ say: 'do', id: randomUUID(), task });
+  }
+
   #updateHosts(hosts: readonly number[]): void {
     this.#present = new Set(hosts);
     this.#handlers.updateHosts(hosts);
@@ -202,6 +207,8 @@ function failure(task: Task, why: string): PluginError {
     );
   }
   if ('reach' in task) return new PluginError('LunSilent', `No host reaches the LUN ${task.reach} (${why}).`);
+  if ('ha' in task)
+    return new PluginError('HaNotShared', `Not all hosts have the state of high availability (${why}).`);
   if ('goesOn' in task)
     return new PluginError(
       'NotDecided',

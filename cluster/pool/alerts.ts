@@ -35,7 +35,11 @@ export async function tellFenced(nodeId: number): Promise<void> {
     const ids = nodeIds(pool);
     const host = pool.hosts.find(({ uuid }) => ids.get(uuid) === nodeId);
     if (!isEnabled(pool) || host === undefined) return;
-    const text = `${host.label} was lost, and the other hosts have fenced it. Make sure that it is off or has booted again. Then run xe host-declare-dead uuid=${host.uuid}, and start its VMs elsewhere.`;
+    const next =
+      pool.ha === undefined
+        ? `Make sure that it is off or has booted again. Then run xe host-declare-dead uuid=${host.uuid}, and start its VMs elsewhere.`
+        : 'High availability restarts its protected VMs.';
+    const text = `${host.label} was lost, and the other hosts have fenced it. ${next}`;
     await xapi.call('message.create', 'GFS2_HOST_FENCED', priority, 'Host', host.uuid, text);
   });
 }

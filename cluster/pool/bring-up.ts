@@ -1,6 +1,7 @@
 /** Creates a pool's cluster, or updates it after a change of the pool. Can be repeated at any time. */
 import { PluginError } from '../../src/smapi/errors.ts';
 import type { XenApi } from '../../src/xen-api.ts';
+import { stackName } from '../ha/stack.ts';
 import { callHost, type HostCalls } from './host-calls.ts';
 import { makeKey, removeKey } from './key.ts';
 import { claimNodeIds } from './node-ids.ts';
@@ -43,6 +44,11 @@ export async function bringUpCluster(xapi: XenApi, note: Note): Promise<void> {
  */
 export async function takeDownCluster(xapi: XenApi): Promise<void> {
   const pool = await readPool(xapi);
+  if (pool.ha?.stack === stackName)
+    throw new PluginError(
+      'ClusterInUse',
+      "The pool's high availability uses the cluster; run: xe pool-ha-disable",
+    );
   // Check all hosts first, because a host that uses an SR would stop without the others.
   for (const [{ label }, { cluster }] of await onAll(xapi, pool.hosts, 'status')) {
     if (cluster.mounts.length + cluster.lockspaces.length === 0) continue;
@@ -90,10 +96,10 @@ export function refuseHa(pool: Pool): void {
   if (hindrance !== undefined) throw new PluginError('PoolHasHa', hindrance);
 }
 
-/** The error for a pool with high availability. */
-export function hindranceByHa({ haEnabled }: Pool): string | undefined {
-  if (!haEnabled) return undefined;
-  return "The pool's high availability is on. When hosts lose each other it and the cluster would each keep the hosts of its own choice, and all could be reset; run: xe pool-ha-disable";
+/** The error for a pool in which another cluster stack runs high availability. */
+export function hindranceByHa({ ha }: Pool): string | undefined {
+  if (ha === undefined || ha.stack === stackName) return undefined;
+  return `The pool's high availability is on, and keeps using ${ha.stack || 'xhad'}. That daemon and the cluster could each reset different hosts. To switch, run: xe pool-ha-disable, gfs2-sr pool enable, xe pool-ha-enable`;
 }
 
 function refuseUnready(looks: ReadonlyMap<PoolHost, HostCalls['look']>, note: Note): void {

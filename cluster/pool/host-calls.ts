@@ -1,10 +1,11 @@
 /** Calls between the hosts of a pool. xapi runs the program `gfs2-sr-host` on the other host, as its plugin. */
 
-import { PluginError } from '../../src/smapi/errors.ts';
+import { PluginError, type SmapiError } from '../../src/smapi/errors.ts';
 import { messageOf } from '../../src/text/error-message.ts';
 import { type XenApi, XenApiError, XenApiSilent } from '../../src/xen-api.ts';
 import type { ClusterState } from '../status.ts';
 import type { PoolHost } from './pool.ts';
+import type { StackSetting } from './stack-setting.ts';
 
 /** A missing requirement of a host. */
 export interface Lack {
@@ -15,8 +16,10 @@ export interface Lack {
   readonly mend: string;
 }
 
-/** The calls and their answers. None has arguments, because xapi would show them in the list of processes. */
+/** The calls and their answers. Arguments hold no secrets, because xapi shows them in the list of processes. */
 export interface HostCalls {
+  /** Grows a disk that runs on the host. The arguments are `sr`, `key` and `size`. */
+  readonly grow: { readonly refusal?: Pick<SmapiError, 'code' | 'params' | 'message'> };
   /** Whether the host can join. */
   readonly look: { readonly version: string; readonly initiator: string; readonly lacks: readonly Lack[] };
   /** Writes the configuration from xapi's data. */
@@ -26,7 +29,16 @@ export interface HostCalls {
   readonly start: { readonly waitsFor?: string };
   readonly stop: Record<string, never>;
   /** The digest is empty if the host has no configuration or no key. */
-  readonly status: { readonly version: string; readonly digest: string; readonly cluster: ClusterState };
+  readonly status: {
+    readonly version: string;
+    readonly digest: string;
+    readonly cluster: ClusterState;
+    /** Versions without high availability lack these two. */
+    readonly stack?: StackSetting;
+    readonly hasWatchdog?: boolean;
+  };
+  /** Returns before xapi has stopped. */
+  readonly 'restart-xapi': Record<string, never>;
 }
 
 /** The program, as it is installed in /etc/xapi.d/plugins. */
@@ -39,27 +51,28 @@ export const hostPlugin = 'gfs2-sr-host';
  */
 export async function callHost<Name extends keyof HostCalls>(
   xapi: XenApi,
-  { ref, label }: PoolHost,
+  { ref, label }: Pick<PoolHost, 'ref' | 'label'>,
   name: Name,
+  args: Readonly<Record<string, string>> = {},
 ): Promise<HostCalls[Name]> {
   try {
     return JSON.parse(
-      await xapi.call<string>('host.call_plugin', ref, hostPlugin, name, {}),
+      await xapi.call<string>('host.call_plugin', ref, hostPlugin, name, args),
     ) as HostCalls[Name];
   } catch (error) {
     throw new PluginError('HostFailed', `${label}: ${reasonOf(error)}`, { cause: error });
   }
 }
 
-const noAnswer = 'the host does not answer; start it, or xe host-forget it';
-
 function reasonOf(error: unknown): string {
-  if (error instanceof XenApiSilent) return noAnswer;
+  if (error instanceof XenApiSilent)
+    return 'the host does not answer; start it if it is off, or repeat the command if it is busy';
   if (!(error instanceof XenApiError)) return messageOf(error);
   const { code, parameters } = error;
   if (code === 'XENAPI_MISSING_PLUGIN')
     return 'gfs2-iscsi-sr is not installed there, or an older version of it';
-  if (code === 'CANNOT_CONTACT_HOST' || code === 'HOST_OFFLINE') return noAnswer;
+  if (code === 'CANNOT_CONTACT_HOST' || code === 'HOST_OFFLINE')
+    return 'the host does not answer; start it, or xe host-forget it';
   // The program's own error.
   if (code === 'GFS2_SR') return parameters.join(' ');
   return error.message;

@@ -8,6 +8,8 @@ export interface PoolHost {
   /** The name that people gave it, which can be any text, and its host name. */
   readonly label: string;
   readonly hostname: string;
+  /** False while it starts, or is in maintenance mode. */
+  readonly isEnabled: boolean;
   /** Its IPv4 addresses, by the networks' refs. */
   readonly addresses: ReadonlyMap<string, string>;
 }
@@ -15,7 +17,10 @@ export interface PoolHost {
 export interface Pool {
   readonly ref: string;
   readonly uuid: string;
-  readonly haEnabled: boolean;
+  /** The ref of the coordinator. */
+  readonly coordinator: string;
+  /** High availability, if it is on: its cluster stack, and for how many lost hosts xapi should plan and has planned. */
+  readonly ha: { readonly stack: string; readonly tolerated: number; readonly planned: number } | undefined;
   readonly otherConfig: Readonly<Record<string, string>>;
   /** By their labels. */
   readonly hosts: readonly PoolHost[];
@@ -27,12 +32,17 @@ type Records<T> = Readonly<Record<string, T>>;
 
 interface PoolRecord {
   readonly uuid: string;
+  readonly master: string;
   readonly ha_enabled: boolean;
+  readonly ha_cluster_stack: string;
+  readonly ha_host_failures_to_tolerate: number;
+  readonly ha_plan_exists_for: number;
   readonly other_config: Readonly<Record<string, string>>;
 }
 
 interface HostRecord {
   readonly uuid: string;
+  readonly enabled: boolean;
   readonly name_label: string;
   readonly hostname: string;
 }
@@ -58,15 +68,23 @@ export async function readPool(xapi: XenApi): Promise<Pool> {
   return {
     ref,
     uuid: pool.uuid,
-    haEnabled: pool.ha_enabled,
+    coordinator: pool.master,
+    ha: pool.ha_enabled
+      ? {
+          stack: pool.ha_cluster_stack,
+          tolerated: Number(pool.ha_host_failures_to_tolerate),
+          planned: Number(pool.ha_plan_exists_for),
+        }
+      : undefined,
     otherConfig: pool.other_config,
     managementNetwork: used.find(({ management }) => management)?.network ?? '',
     hosts: Object.entries(hosts)
-      .map(([host, { uuid, name_label, hostname }]) => ({
+      .map(([host, { uuid, name_label, hostname, enabled }]) => ({
         ref: host,
         uuid,
         label: name_label,
         hostname,
+        isEnabled: enabled,
         addresses: new Map(used.filter((pif) => pif.host === host).map(({ network, IP }) => [network, IP])),
       }))
       .sort((a, b) => a.label.localeCompare(b.label, 'en', { numeric: true }) || (a.uuid < b.uuid ? -1 : 1)),

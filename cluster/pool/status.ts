@@ -2,9 +2,11 @@
 import type { XenApi } from '../../src/xen-api.ts';
 import type { ClusterState } from '../status.ts';
 import { hindranceByHa, isEnabled } from './bring-up.ts';
+import { type HaStatus, judgeHa } from './ha-status.ts';
 import { callHost, type HostCalls } from './host-calls.ts';
 import { nodeIds } from './node-ids.ts';
 import { type PoolHost, readPool } from './pool.ts';
+import { listSharedSrs } from './shared-srs.ts';
 
 /** One host. */
 export interface HostStatus {
@@ -21,6 +23,8 @@ export interface PoolStatus {
   /** The problem of the whole pool and its fix, as a sentence. */
   readonly problem?: string;
   readonly hosts: readonly HostStatus[];
+  /** Undefined without a cluster, or if another cluster stack runs high availability. */
+  readonly ha: HaStatus | undefined;
 }
 
 /** Milliseconds for a host's answer. xapi itself tries for minutes to reach a host that is off. */
@@ -36,13 +40,17 @@ export async function poolStatus(xapi: XenApi): Promise<PoolStatus> {
       return { host, answer };
     }),
   );
-  const common = mostCommon(
-    answers.flatMap(({ answer }) => (answer instanceof Error ? [] : [answer.digest])),
+  const answered = new Map(
+    answers.flatMap(({ host, answer }) => (answer instanceof Error ? [] : [[host, answer]])),
   );
+  const common = mostCommon([...answered.values()].map(({ digest }) => digest));
   const enabled = isEnabled(pool);
   const hindrance = hindranceByHa(pool);
   return {
     isEnabled: enabled,
+    ha: enabled
+      ? judgeHa(pool, answered, await listSharedSrs(xapi).catch((error: Error) => error))
+      : undefined,
     ...(enabled && hindrance !== undefined ? { problem: hindrance } : {}),
     hosts: answers.map(({ host, answer }) => {
       const nodeId = ids.get(host.uuid);

@@ -18,7 +18,7 @@ import { carry } from '../carried/carry.ts';
 import { unpackDebianPackages } from '../carried/debian.ts';
 import { debianPackages } from '../carried/packages.ts';
 import { plugins, programs } from '../plugins.ts';
-import { copyExecutable, copyProgram, linkEntries } from '../program.ts';
+import { copyExecutable, copyProgram, linkEntries, linkScripts } from '../program.ts';
 import { userFiles } from '../user-files.ts';
 
 const root = join(import.meta.dirname, '../..');
@@ -54,6 +54,7 @@ export function makeTree(tree: string, time: number): void {
   copyExecutable(join(import.meta.dirname, 'pool-eject'), join(folder, 'pool-eject'));
   copyFileSync(join(import.meta.dirname, 'refuse-foreign'), join(folder, 'refuse-foreign'));
   for (const plugin of plugins) linkEntries(plugin, join(folder, 'plugins', plugin.kind));
+  linkScripts(join(folder, 'cluster-stack'));
   mkdirSync(join(folder, 'commands'));
   for (const { name } of programs) {
     symlinkSync('../libexec/gfs2-iscsi-sr/launcher', join(folder, 'commands', name));

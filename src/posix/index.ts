@@ -47,8 +47,8 @@ interface Posix {
   exchange(path: string, other: string): number;
   /** Whether the kernel regards its clock as synchronised (adjtimex(2)). Changes nothing. */
   isClockSynchronised(): boolean;
-  /** Sets a watchdog's timeout if it is shorter than some seconds. Returns the timeout, or minus the errno. */
-  giveWatchdogTime(fd: number, seconds: number): number;
+  /** Sets a watchdog's timeout if it is outside of a range of seconds. Returns the timeout, or minus the errno. */
+  giveWatchdogTime(fd: number, least: number, most: number): number;
   /** Replaces the flags of a mount (MS_* of mount(2)). Answers 0 or the errno. */
   remount(path: string, flags: number): number;
   /** Zeroed memory that is aligned to a page, as direct I/O requires. */

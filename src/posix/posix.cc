@@ -14,7 +14,7 @@
 //   alignedBuffer(length) -> memory that is aligned to a page
 //   remount(path, flags) -> 0, or the errno
 //   isClockSynchronised() -> a boolean
-//   giveWatchdogTime(fd, seconds) -> the watchdog's timeout, or minus the errno
+//   giveWatchdogTime(fd, least, most) -> the watchdog's timeout, or minus the errno
 //
 // sockets.h and standby.h have more functions.
 #include <errno.h>
@@ -163,17 +163,18 @@ napi_value IsClockSynchronised(napi_env env, napi_callback_info) {
 }
 
 napi_value GiveWatchdogTime(napi_env env, napi_callback_info info) {
-  napi_value argv[2];
+  napi_value argv[3];
   int32_t fd = -1;
-  int32_t seconds = 0;
+  int32_t least = 0;
+  int32_t most = 0;
   if (!Arguments(env, info, argv) || napi_get_value_int32(env, argv[0], &fd) != napi_ok ||
-      napi_get_value_int32(env, argv[1], &seconds) != napi_ok) {
-    return TypeError(env, "giveWatchdogTime(fd, seconds) takes two integers");
+      napi_get_value_int32(env, argv[1], &least) != napi_ok || napi_get_value_int32(env, argv[2], &most) != napi_ok) {
+    return TypeError(env, "giveWatchdogTime(fd, least, most) takes three integers");
   }
   int now = 0;
   if (ioctl(fd, WDIOC_GETTIMEOUT, &now) != 0) return Integer(env, -errno);
-  if (now >= seconds) return Integer(env, now);
-  int wanted = seconds;
+  if (now >= least && now <= most) return Integer(env, now);
+  int wanted = now < least ? least : most;
   // The driver returns the timeout that it has set.
   return Integer(env, ioctl(fd, WDIOC_SETTIMEOUT, &wanted) == 0 ? wanted : now);
 }

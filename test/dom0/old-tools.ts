@@ -145,9 +145,9 @@ export const oldTools: Readonly<Record<string, OldTool>> = {
   },
   systemctl: {
     source: 'systemd 219, src/systemctl/systemctl.c',
-    options: '-p --property',
+    options: '-p --property --no-block -s --signal',
     words:
-      'show start stop restart try-restart reload enable disable is-active is-system-running status daemon-reload',
+      'show start stop kill restart try-restart reload enable disable is-active is-system-running status daemon-reload',
   },
   tee: {
     source: 'coreutils 8.22, src/tee.c',
@@ -165,7 +165,7 @@ export const oldTools: Readonly<Record<string, OldTool>> = {
 /** Programs of the host that are called only where there are such: those of its firewall, and of dom0's own blktap. */
 export const optionalTools = [
   ...['ip6tables-legacy-save', 'ip6tables-save', 'iptables-legacy-save', 'iptables-save', 'nft'],
-  ...['tap-ctl', 'vhd-util', 'xenstore-list', 'xenstore-read'],
+  ...['tap-ctl', 'vhd-util', 'xapi-storage-script', 'xenstore-list', 'xenstore-read'],
 ] as const;
 
 /** Programs that the package brings, and those of a host that are newer or dom0's own. */

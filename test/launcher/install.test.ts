@@ -46,6 +46,7 @@ describe('an installation', long, () => {
     expect(calls).toBeGreaterThan(0);
     expect(readdirSync(join(root, 'usr/libexec')).toSorted()).toEqual([
       'gfs2-iscsi-sr',
+      'xapi',
       'xapi-storage-script',
     ]);
     expect(

@@ -1,5 +1,5 @@
 /** `gfs2-sr pool enable` with a pool that is none; what each host writes, it writes by the real program. */
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
@@ -46,13 +46,22 @@ function makeHost(number: number, look: object = {}): FakeHost {
       if (call === 'look')
         return JSON.stringify({ ...ready, initiator: `iqn.2026-01.test:${name}`, ...look });
       if (call === 'start' || call === 'reload') return '{}';
+      if (call === 'restart-xapi') {
+        // A new xapi has a new socket.
+        utimesSync(join(folder, 'xapi'), new Date(), new Date());
+        return '{}';
+      }
       const program = singleProcess('gfs2-sr-host', 'gfs2-sr-host');
       const request = `<?xml version="1.0"?><methodCall><methodName>${call}</methodName></methodCall>`;
       const { stdout } = await runProcess(
         'unshare',
         ['--mount', '--net', 'sh', '-c', script, 'sh', ...program, request],
         '',
-        { DBUS_SYSTEM_BUS_ADDRESS: systemd.address, GFS2_SR_XAPI_SOCKET: join(folder, 'xapi') },
+        {
+          DBUS_SYSTEM_BUS_ADDRESS: systemd.address,
+          GFS2_SR_RUN_DIR: join(folder, name, 'run'),
+          GFS2_SR_XAPI_SOCKET: join(folder, 'xapi'),
+        },
       );
       const answer = /<name>Value<\/name><value>(.*?)<\/value>/s.exec(stdout)?.[1];
       if (answer === undefined) throw new Error(/GFS2_SR<\/value><value>(.*?)</s.exec(stdout)?.[1] ?? stdout);
@@ -152,6 +161,56 @@ test('gfs2-sr pool status says when the pool has been given a second judge since
   expect((await run('status')).stdout).not.toMatch(/high availability/);
   pool.haEnabled = true;
   expect((await run('status')).stdout).toMatch(/high availability is on.*run: xe pool-ha-disable/);
+});
+
+test("pool enable and disable select the cluster stack, and restart the coordinator's xapi once, when it is idle", async () => {
+  const settings = pool.hosts.map(({ name }) => join(folder, name, 'etc/xapi.conf.d/gfs2-iscsi-sr.conf'));
+  const restarts = () => pool.changes.filter((change) => change.endsWith('restart-xapi'));
+  for (const { name } of pool.hosts) writeFileSync(join(folder, name, 'etc/xapi.conf'), '');
+  pool.tasks.push('Export of VM');
+  expect((await run('enable')).stderr).toMatch(/host1 needs a restart.*"Export of VM". Repeat this command/);
+  expect((await run('status')).stdout).toContain('xapi on host1 would use xhad');
+  expect(restarts()).toEqual([]);
+  for (const file of settings)
+    expect(readFileSync(file, 'utf8')).toContain('cluster-stack-default = gfs2-sr\n');
+  pool.tasks.pop();
+  for (const _ of [1, 2]) expect(await run('enable')).toMatchObject({ exitCode: 0 });
+  expect(restarts()).toEqual(['host1 restart-xapi']);
+
+  Object.assign(pool, { haEnabled: true, haStack: 'gfs2-sr' });
+  expect(await run('enable')).toMatchObject({ exitCode: 0 });
+  expect((await run('disable')).stderr).toContain('xe pool-ha-disable');
+  pool.haEnabled = false;
+  expect(await run('disable')).toMatchObject({ exitCode: 0 });
+  expect(settings.filter(existsSync)).toEqual([]);
+  expect(restarts()).toHaveLength(2);
+});
+
+test('pool status says why HA cannot be enabled, how to enable it, and how many losses the pool survives', async () => {
+  pool.otherConfig['gfs2:cluster'] = 'enabled';
+  const cluster = { quorate: true, guardedLuns: [], ha: { problems: [] } };
+  const status = { version: '1.0', digest: '', cluster, stack: { isSelected: true }, hasWatchdog: true };
+  const answer = (...differences: readonly object[]) => {
+    for (const [index, host] of pool.hosts.entries())
+      pool.hosts[index] = {
+        ...host,
+        plugin: async () => JSON.stringify({ ...status, ...differences[index] }),
+      };
+  };
+  answer({ stack: undefined }, { hasWatchdog: false });
+  expect((await run('status')).stdout).toMatch(
+    /cannot be enabled yet.\nhost1 has an older.*\nhost2 has no watchdog.*\nNo gfs2 SR/,
+  );
+  answer();
+  pool.pluggedSrs.add('shared');
+  expect((await run('status')).stdout).toContain('xe pool-ha-enable heartbeat-sr-uuids=shared');
+  Object.assign(pool, { haEnabled: true, haStack: 'gfs2-sr' });
+  expect(JSON.parse((await run('status', '--json')).stdout).ha).toEqual({
+    enabled: true,
+    survives: 1,
+    planned: 2,
+    problems: [expect.stringContaining('ha-host-failures-to-tolerate=1')],
+  });
 });
 
 test('a fenced host is told of to whoever looks after the pool', async () => {

@@ -9,7 +9,7 @@ export interface FakeHost {
   /** By the names of networks; `management` is xapi's own. */
   readonly addresses: Readonly<Record<string, string>>;
   /** What the program on it answers; a sentence of its own where it throws. */
-  readonly plugin: (call: string) => Promise<string>;
+  readonly plugin: (call: string, args: object) => Promise<string>;
 }
 
 /** A disk of xapi; its ref is its uuid, and that of its SR the SR's name. */
@@ -31,6 +31,9 @@ export interface FakePool extends AsyncDisposable {
   readonly vdis: Map<string, FakeVdi>;
   readonly pluggedSrs: Set<string>;
   haEnabled: boolean;
+  haStack: string;
+  /** The names of the tasks that run. */
+  readonly tasks: string[];
   /** The calls that change something, in their order. */
   readonly changes: string[];
 }
@@ -38,7 +41,7 @@ export interface FakePool extends AsyncDisposable {
 type Call = (...parameters: readonly string[]) => unknown;
 
 /** An error of XenAPI. */
-class Refusal extends Error {
+export class Refusal extends Error {
   readonly data: readonly string[];
 
   constructor(code: string, ...data: readonly string[]) {
@@ -56,6 +59,8 @@ export async function serveFakePool(socket: string, hosts: readonly FakeHost[]):
     vdis: new Map(),
     pluggedSrs: new Set(),
     haEnabled: false,
+    haStack: 'xhad',
+    tasks: [],
     changes: [],
   };
   const calls = callsOf(pool);
@@ -95,7 +100,11 @@ function callsOf(pool: Omit<FakePool, typeof Symbol.asyncDispose>): Readonly<Rec
     'pool.get_all_records': () => ({
       pool: {
         uuid: '0b1c2d3e-0000-4000-8000-000000000000',
+        master: pool.hosts[0]?.name,
         ha_enabled: pool.haEnabled,
+        ha_cluster_stack: pool.haStack,
+        ha_host_failures_to_tolerate: 2,
+        ha_plan_exists_for: 2,
         other_config: pool.otherConfig,
       },
     }),
@@ -138,6 +147,19 @@ function callsOf(pool: Omit<FakePool, typeof Symbol.asyncDispose>): Readonly<Rec
       if (!pool.vdis.has(ref)) throw new Refusal('HANDLE_INVALID', 'VDI', ref);
       return ref;
     },
+    'task.get_all_records': () =>
+      Object.fromEntries(pool.tasks.map((name) => [name, { name_label: name, status: 'pending' }])),
+    'SR.get_all_records': () =>
+      Object.fromEntries([...pool.pluggedSrs].map((uuid) => [uuid, { uuid, type: 'gfs2', shared: true }])),
+    'PBD.get_all_records': () =>
+      Object.fromEntries(
+        [...pool.pluggedSrs].flatMap((SR) =>
+          pool.hosts.map(({ name }) => [
+            `${SR} ${name}`,
+            { SR, host: name, currently_attached: true, device_config: {} },
+          ]),
+        ),
+      ),
     'SR.get_name_label': (ref = '') => ref,
     'SR.get_PBDs': (ref = '') => [`PBD of ${ref}`],
     'PBD.get_currently_attached': (ref = '') => pool.pluggedSrs.has(ref.slice('PBD of '.length)),
@@ -148,11 +170,13 @@ function callsOf(pool: Omit<FakePool, typeof Symbol.asyncDispose>): Readonly<Rec
     'secret.get_value': (uuid = '') => pool.secrets.get(uuid),
     'secret.introduce': (uuid = '', value = '') => void pool.secrets.set(uuid, value),
     'secret.destroy': (uuid = '') => void pool.secrets.delete(uuid),
-    'host.call_plugin': async (ref = '', _, call = '') => {
+    'host.get_by_uuid': (uuid) => pool.hosts.find((host) => host.uuid === uuid)?.name,
+    'host.get_name_label': (ref = '') => hostOf(ref).name,
+    'host.call_plugin': async (ref = '', _, call = '', args) => {
       const host = hostOf(ref);
       pool.changes.push(`${host.name} ${call}`);
-      return await host.plugin(call).catch(({ message }: Error) => {
-        throw new Refusal('GFS2_SR', message);
+      return await host.plugin(call, Object(args)).catch((error: Error) => {
+        throw error instanceof Refusal ? error : new Refusal('GFS2_SR', error.message);
       });
     },
   };

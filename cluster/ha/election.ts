@@ -1,0 +1,75 @@
+/** Gives the coordinator's role to at most one host. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { log } from '../../src/posix/log.ts';
+import type { HaHost } from './ports.ts';
+import type { Replica } from './replica.ts';
+
+/** Milliseconds for a proposal, and between two of its tries. */
+const timeout = 20_000;
+const pause = 100;
+/** For how long a host leaves the role to other hosts after its xapi has failed. */
+const abstention = 90_000;
+
+export class Election {
+  readonly #host: HaHost;
+  readonly #replica: Replica;
+  #proposal: Promise<boolean> | undefined;
+  #resignedAt = Number.NEGATIVE_INFINITY;
+
+  constructor(host: HaHost, replica: Replica) {
+    this.#host = host;
+    this.#replica = replica;
+  }
+
+  get isCoordinator(): boolean {
+    return this.#replica.own?.role === 'coordinator';
+  }
+
+  /** Makes this host the coordinator if no other live host has that role. Answers whether this host has it. */
+  async propose(): Promise<boolean> {
+    // After another answer, xapi would make this host a member that follows itself.
+    if (this.isCoordinator) return true;
+    if (performance.now() - this.#resignedAt < abstention) return false;
+    this.#proposal ??= this.#stand().finally(() => {
+      this.#proposal = undefined;
+    });
+    return await this.#proposal;
+  }
+
+  /** Releases the role. This host's xapi must have stopped. */
+  resign(): void {
+    this.#resignedAt = performance.now();
+    this.#replica.change({ role: 'member' });
+  }
+
+  async #stand(): Promise<boolean> {
+    const replica = this.#replica;
+    const end = performance.now() + timeout;
+    try {
+      for (; performance.now() < end && this.#mayStand(); await sleep(pause)) {
+        // xapi waits only 30 s for the redo log, and then continues with an older database.
+        if (this.#host.findHeartbeatSr()?.hasLocks !== true) continue;
+        replica.change({ role: 'candidate' });
+        await replica.exchangeBefore(end);
+        if (!this.#mayStand() || replica.others.some(({ role }) => role !== 'member')) continue;
+        replica.change({ role: 'coordinator' });
+        log('info', "this host is the pool's coordinator");
+        await replica.exchange();
+        break;
+      }
+    } catch (error) {
+      log('info', `the other hosts have not confirmed this host's role: ${(error as Error).message}`);
+    }
+    if (!this.isCoordinator) replica.change({ role: 'member' });
+    return this.isCoordinator;
+  }
+
+  /** Of two candidates, the host with the higher number withdraws. */
+  #mayStand(): boolean {
+    const { own, others } = this.#replica;
+    if (own?.phase !== 'armed') return false;
+    return others.every(
+      ({ role, nodeId }) => role === 'member' || (role === 'candidate' && nodeId > own.nodeId),
+    );
+  }
+}

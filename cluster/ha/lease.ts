@@ -1,0 +1,72 @@
+/**
+ * The lease makes sure that a lost host is reset before its VMs start elsewhere. A fence alone does not stop VMs on other SRs.
+ *
+ * A host renews its lease when it reads its own key on the heartbeat SR's LUN, or hears a quorum. A fenced host can do neither.
+ */
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { HaCluster, HaHost } from './ports.ts';
+import type { Replica } from './replica.ts';
+import { needsLease } from './state.ts';
+
+/**
+ * The watchdog's timeout in seconds. It is shorter than `WatchdogSec` of the monitor's unit, because the kernel feeds the watchdog once
+ * more when systemd kills a hanging monitor.
+ */
+export const watchdogTimeout = 25;
+/** Milliseconds between two checks, and the age of a reading at which the host asks its peers. */
+const pause = 1_000;
+const staleReading = 4_000;
+
+/** `none`: the host needs no lease. `ended`: the watchdog must not be fed. */
+export type LeaseState = 'none' | 'valid' | 'ended';
+
+export class Lease {
+  readonly #host: HaHost;
+  readonly #cluster: HaCluster;
+  readonly #replica: Replica;
+  readonly #startedAt = performance.now();
+  #heardAt = Number.NEGATIVE_INFINITY;
+  #isAsking = false;
+
+  constructor(host: HaHost, cluster: HaCluster, replica: Replica) {
+    this.#host = host;
+    this.#cluster = cluster;
+    this.#replica = replica;
+  }
+
+  /** A new monitor begins without a valid lease. So restarts cannot keep a lost host alive. */
+  get state(): LeaseState {
+    if (!needsLease(this.#replica.own)) return 'none';
+    return this.#age < this.#timeout ? 'valid' : 'ended';
+  }
+
+  get #timeout(): number {
+    return this.#replica.state?.timeout ?? 0;
+  }
+
+  get #age(): number {
+    const reading = this.#cluster.lastReading(this.#replica.state?.lun ?? '');
+    return performance.now() - Math.max(this.#heardAt, reading?.at ?? Number.NEGATIVE_INFINITY);
+  }
+
+  /** Renews the lease, and resets this host after its end. */
+  async keep(signal: AbortSignal): Promise<void> {
+    while (!signal.aborted) {
+      if (this.state !== 'none' && this.#age > staleReading) void this.#askPeers();
+      const hadTime = performance.now() - this.#startedAt >= this.#timeout;
+      // corosync is silent while it finds out that another host is lost. That ends before the watchdog's timeout.
+      if (this.state === 'ended' && hadTime && this.#cluster.quorum.mayBeFenced)
+        this.#host.reset(`It has lost the other hosts and the heartbeat SR for ${this.#timeout / 1000} s`);
+      await sleep(pause, undefined, { signal }).catch(() => {});
+    }
+  }
+
+  async #askPeers(): Promise<void> {
+    if (this.#isAsking) return;
+    this.#isAsking = true;
+    const before = performance.now();
+    if ((await this.#cluster.hasAllMessages()) && !this.#cluster.quorum.wasInDoubtSince(before))
+      this.#heardAt = before;
+    this.#isAsking = false;
+  }
+}

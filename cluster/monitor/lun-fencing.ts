@@ -1,0 +1,85 @@
+/** Removes the registrations of a lost host from this host's LUNs. */
+import { PluginError } from '../../src/smapi/errors.ts';
+import { CancellablePath, fenceOnLun } from '../reservations/index.ts';
+import type { Contact } from './contact.ts';
+import { isRegistered, type LunKeeper, type LunKeeperHost } from './lun-keeper.ts';
+import type { Outcome } from './messages.ts';
+
+export class LunFencing {
+  readonly #host: LunKeeperHost;
+  readonly #contact: Contact;
+  readonly #keeper: LunKeeper;
+
+  constructor(host: LunKeeperHost, contact: Contact, keeper: LunKeeper) {
+    this.#host = host;
+    this.#contact = contact;
+    this.#keeper = keeper;
+  }
+
+  /**
+   * Fences a host on all LUNs, in the order of their SCSI ids. If two hosts fence each other, the first LUN that they share
+   * decides.
+   */
+  async fence(host: number, onFenced: () => void): Promise<Outcome> {
+    const done: string[] = [];
+    const failed: Record<string, string> = {};
+    if (host === this.#contact.facts?.nodeId) {
+      if (this.#keeper.luns.size > 0) this.#host.reset('The other hosts of the cluster have fenced it');
+      return { done, failed };
+    }
+    const { present } = this.#contact.quorum;
+    // A LUN can be silent for minutes. By then the host may have restarted and registered again, and this request does not concern it.
+    const requireLost = (): void => {
+      if (!present.has(host) && this.#contact.quorum.present.has(host))
+        throw new PluginError('LunNotGuarded', `node ${host} has joined the cluster again`);
+    };
+    for (const scsiId of [...this.#keeper.luns.keys()].sort()) {
+      try {
+        await this.#registerOthers(scsiId);
+        await this.#keeper.mutex.run(scsiId, () => this.#takeFrom(scsiId, host, requireLost));
+        done.push(scsiId);
+      } catch (error) {
+        failed[scsiId] = (error as Error).message;
+        // A host that has lost this race must not win the next one. Otherwise both hosts would be fenced.
+        if (this.#contact.quorum.isCutOff) return { done, failed };
+      }
+    }
+    this.#contact.quorum.fenced(host);
+    onFenced();
+    return { done, failed };
+  }
+
+  /**
+   * Registers all hosts on a LUN that has forgotten its registrations. A fence reserves the LUN afterwards, and writes of an unregistered
+   * host would then fail. A cluster of two hosts has no third host to register.
+   *
+   * @throws PluginError `LunNotGuarded` if a host cannot register yet.
+   */
+  async #registerOthers(scsiId: string): Promise<void> {
+    if (this.#contact.self.place !== undefined) return;
+    if ((await this.#keeper.mutex.run(scsiId, () => this.#keeper.check(scsiId))) !== 'open') return;
+    await this.#keeper.protect(scsiId);
+    const { state, why = state } = this.#keeper.luns.get(scsiId)?.state ?? { state: 'well' };
+    if (state === 'open') throw new PluginError('LunNotGuarded', why);
+  }
+
+  /** @param requireLost throws if the host has joined the cluster again. */
+  async #takeFrom(scsiId: string, host: number, requireLost: () => void): Promise<void> {
+    const state = await this.#keeper.check(scsiId);
+    const lun = this.#keeper.luns.get(scsiId);
+    if (state === undefined || lun === undefined) return;
+    const hindrance = isRegistered(state)
+      ? !lun.isReserved && this.#keeper.findLatePath(scsiId)
+      : (lun.state.why ?? state);
+    if (hindrance) throw new PluginError('LunNotGuarded', hindrance);
+    const paths = this.#host.pathsTo(scsiId).map((path) => new CancellablePath(path, requireLost));
+    try {
+      await fenceOnLun(paths, this.#contact.self, this.#contact.contender(host));
+      lun.seenAt = performance.now();
+    } catch (error) {
+      // The other host may have been faster.
+      await this.#keeper.check(scsiId);
+      throw error;
+    }
+  }
+}

@@ -1,0 +1,162 @@
+/** Keeps this host registered on its LUNs: reads the registrations, and carries out the decision of lun-decision.ts. */
+import { log } from '../../src/posix/log.ts';
+import type { GuardedLun } from '../guard/requests.ts';
+import {
+  type LunPath,
+  type Registrations,
+  readRegistrations,
+  reserve,
+  returnToLun,
+} from '../reservations/index.ts';
+import type { Contact } from './contact.ts';
+import { KeyedMutex } from './keyed-mutex.ts';
+import { type LunFacts, type LunStep, mustSuspend, nextStep } from './lun-decision.ts';
+import type { LunRegistration } from './lun-registration.ts';
+import { WriteSuspension, type WriteSuspensionHost } from './write-suspension.ts';
+
+export interface LunKeeperHost extends WriteSuspensionHost {
+  /** The current paths of this host to a LUN. */
+  pathsTo(scsiId: string): readonly LunPath[];
+  /** Resets the host at once. */
+  reset(why: string): void;
+}
+
+export class LunKeeper {
+  /** By SCSI id. */
+  readonly luns = new Map<string, LunRegistration>();
+  /** Callers hold a LUN's lock during `check`, and while they change its registrations. */
+  readonly mutex = new KeyedMutex();
+  readonly writes: WriteSuspension;
+  readonly #host: LunKeeperHost;
+  readonly #contact: Contact;
+
+  constructor(host: LunKeeperHost, contact: Contact) {
+    this.#host = host;
+    this.#contact = contact;
+    this.writes = new WriteSuspension(host, contact.quorum);
+  }
+
+  /**
+   * Reserves a LUN, so that only registered hosts can write. All hosts that use the LUN must be registered before, because a write of
+   * an unregistered host would fail.
+   */
+  async protect(scsiId: string): Promise<void> {
+    const lun = this.luns.get(scsiId);
+    if (lun === undefined) return;
+    const paths = this.#host.pathsTo(scsiId);
+    if ((await readRegistrations(paths, lun.key)).reservation !== undefined) return;
+    try {
+      await this.#contact.inTouch().peers.ask({ register: scsiId });
+      // Hosts that were lost during the request have not answered. They may be the majority that fences this host.
+      this.#contact.refuseCutOff();
+    } catch (error) {
+      lun.state = { state: 'open', why: (error as Error).message };
+      log('warning', `every host can write to the LUN ${scsiId} for now: ${(error as Error).message}`);
+      return;
+    }
+    await reserve(paths, lun.key);
+    lun.state = { state: 'well' };
+  }
+
+  findLatePath(scsiId: string): string | undefined {
+    return this.luns.get(scsiId)?.findLatePath(this.#host.pathsTo(scsiId));
+  }
+
+  /** Reads the registrations on a LUN and acts on them. Answers undefined if the LUN is not guarded. */
+  async check(scsiId: string): Promise<GuardedLun['state'] | undefined> {
+    const lun = this.luns.get(scsiId);
+    if (lun === undefined) return undefined;
+    const before = performance.now();
+    try {
+      await this.#reconcile(scsiId, lun, before);
+    } catch (error) {
+      lun.state = { state: 'silent', why: (error as Error).message };
+      lun.silentSince ??= before;
+    }
+    return lun.state.state;
+  }
+
+  async #reconcile(scsiId: string, lun: LunRegistration, before: number): Promise<void> {
+    const paths = this.#host.pathsTo(scsiId);
+    const found = await readRegistrations(paths, lun.key);
+    lun.silentSince = undefined;
+    lun.isReserved = found.reservation !== undefined;
+    if (found.own === 0) this.writes.suspend(scsiId);
+    else lun.reading = { at: before, others: found.others };
+    switch (await this.#decide(scsiId, lun, found)) {
+      case 'reset':
+        lun.state = { state: 'fenced', why: 'Others have taken this host from the LUN' };
+        this.#host.reset(`Its registration on the LUN ${scsiId} was taken away`);
+        return;
+      case 'wait':
+        lun.state = {
+          state: 'unknown',
+          why: 'The target has forgotten all registrations, and this host does not hear a majority of the others. Repair the network between them',
+        };
+        return;
+      case 'register':
+        await this.#keep(scsiId, lun, found, before);
+        log('warning', `the LUN ${scsiId} had forgotten this host, which is registered again`);
+        return;
+      case 'keep':
+        await this.#keep(scsiId, lun, found, before);
+        return;
+      case 'return':
+        await this.#keep(scsiId, lun, await readRegistrations(paths, lun.key), before);
+    }
+  }
+
+  /** Decides, and collects the facts that the decision needs. `return` means that the host has registered again by its note. */
+  async #decide(
+    scsiId: string,
+    lun: LunRegistration,
+    found: Registrations,
+  ): Promise<Exclude<LunStep, 'ask-peers' | 'ask-note'> | 'return'> {
+    const place = this.#contact.placeOf(this.#contact.facts?.nodeId);
+    const [first = scsiId] = [...this.luns.keys()].sort();
+    const facts = (hearsPeers: boolean | undefined): LunFacts => ({
+      found,
+      hasStrangers: this.#contact.strangers(found.others).length > 0,
+      seenAt: lun.seenAt,
+      quorum: this.#contact.quorum,
+      hearsPeers,
+      hasNotes: place !== undefined,
+      isFirstDecided: first === scsiId || isRegistered(this.luns.get(first)?.state.state),
+    });
+    let step = nextStep(facts(undefined));
+    if (step === 'ask-peers') step = nextStep(facts(await this.#contact.hasAllMessages()));
+    if (step === 'ask-peers') throw new Error('The peers were asked already.');
+    if (step !== 'ask-note') return step;
+    if (place === undefined) return 'wait';
+    const { mayBeFenced } = this.#contact.quorum;
+    const registered = await returnToLun(this.#host.pathsTo(scsiId), { key: lun.key, place }, mayBeFenced);
+    if (registered === undefined) return 'reset';
+    lun.restore(registered);
+    log('warning', `the LUN ${scsiId} had forgotten both hosts, and this one continues there`);
+    return 'return';
+  }
+
+  /** Keeps this host registered on all paths, and suspends or resumes its writes. */
+  async #keep(scsiId: string, lun: LunRegistration, found: Registrations, before: number): Promise<void> {
+    const paths = this.#host.pathsTo(scsiId);
+    await lun.complete(paths, found);
+    lun.seenAt = before;
+    await lun.removeFenced(paths, found.others);
+    if (mustSuspend(found, this.#contact.quorum)) {
+      this.writes.suspend(scsiId);
+      lun.state = {
+        state: 'held',
+        why: 'This host is cut off from the other hosts, and they may be fencing it',
+      };
+      return;
+    }
+    this.writes.resumeIfSafe(scsiId, found.others.length, before);
+    if (found.reservation !== undefined) lun.state = { state: 'well' };
+    // An earlier state says why the LUN could not be reserved.
+    else if (lun.state.state !== 'open') lun.state = { state: 'open', why: 'Its reservation has ended' };
+  }
+}
+
+export function isRegistered(state: GuardedLun['state'] | undefined): boolean {
+  return state === 'well' || state === 'open' || state === 'held';
+}

@@ -1,0 +1,41 @@
+/** The SRs of a pool on which VMs of several hosts can write. */
+import type { XenApi } from '../../src/xen-api.ts';
+
+export interface SharedSr {
+  readonly uuid: string;
+  /** Whether a fenced host cannot write to it. Only such an SR can be the heartbeat SR. */
+  readonly isFenced: boolean;
+  /** The refs of the hosts on which it is attached. */
+  readonly hosts: readonly string[];
+}
+
+interface SrRecord {
+  readonly uuid: string;
+  readonly type: string;
+  readonly content_type: string;
+  readonly shared: boolean;
+}
+
+interface PbdRecord {
+  readonly host: string;
+  readonly SR: string;
+  readonly currently_attached: boolean;
+  readonly device_config: Readonly<Record<string, string>>;
+}
+
+export async function listSharedSrs(xapi: XenApi): Promise<readonly SharedSr[]> {
+  const [srs, pbds] = await Promise.all([
+    xapi.call<Readonly<Record<string, SrRecord>>>('SR.get_all_records'),
+    xapi.call<Readonly<Record<string, PbdRecord>>>('PBD.get_all_records'),
+  ]);
+  return Object.entries(srs)
+    .filter(([, sr]) => sr.shared && sr.content_type !== 'iso')
+    .map(([ref, { uuid, type }]) => {
+      const own = Object.values(pbds).filter(({ SR }) => SR === ref);
+      return {
+        uuid,
+        isFenced: type === 'gfs2' && own.every((pbd) => !pbd.device_config.path),
+        hosts: own.filter((pbd) => pbd.currently_attached).map(({ host }) => host),
+      };
+    });
+}
