@@ -2,14 +2,9 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, describe, expect, test, vi } from 'vitest';
-import type { Request } from '../../cluster/guard/requests.ts';
 import { long } from '../support/long.ts';
-import {
-  type CorosyncNetwork,
-  type HostProcess,
-  startCorosyncNetwork,
-  storageAddress,
-} from './corosync-network.ts';
+import { type CorosyncNetwork, startCorosyncNetwork, storageAddress } from './corosync-network.ts';
+import { MonitorProcess, startArray } from './monitor-process.ts';
 
 const program = (name: string): string => join(import.meta.dirname, name);
 let open = new AsyncDisposableStack();
@@ -19,59 +14,9 @@ afterEach(async () => {
   open = new AsyncDisposableStack();
 });
 
-/** What a host answers to a request. */
-interface Answer {
-  readonly line: string;
-  readonly value?: unknown;
-  readonly name?: string;
-  readonly message?: string;
-}
-
-/** A host that shares the LUNs of an array with others. */
-class Host {
-  readonly #process: HostProcess;
-  readonly #answers: AsyncIterator<string>;
-  readonly end: Promise<number | null>;
-
-  constructor(network: CorosyncNetwork, number: number, port: string, count: number) {
-    const args = [program('monitored-host.ts'), storageAddress, port, `${count}`];
-    this.#process = network.spawn(number, 'env', ['GFS2_SR_RUN_DIR=/run/gfs2-sr', process.execPath, ...args]);
-    this.#answers = createInterface({ input: this.#process.stdout })[Symbol.asyncIterator]();
-    // Of a host that was reset.
-    this.#process.stdin.on('error', () => {});
-    this.end = new Promise((resolve) => this.#process.once('exit', resolve));
-  }
-
-  async ask(request: Request | string): Promise<Answer> {
-    this.#process.stdin.write(`${typeof request === 'string' ? request : JSON.stringify(request)}\n`);
-    const { value, done } = await this.#answers.next();
-    return done === true ? { line: '', name: 'Reset' } : (JSON.parse(value) as Answer);
-  }
-
-  /** Guards both LUNs, as soon as the host is in touch with the cluster. */
-  async guard(): Promise<void> {
-    for (const scsiId of ['lun1', 'lun2']) {
-      for (;;) {
-        const { name, message } = await this.ask({ call: 'guard', scsiId });
-        if (name === undefined) break;
-        if (name !== 'ClusterNotRunning' && name !== 'ClusterNotQuorate')
-          throw new Error(`${name}: ${message}`);
-      }
-    }
-  }
-
-  freeze(): void {
-    this.#process.kill('SIGSTOP');
-  }
-
-  thaw(): void {
-    this.#process.kill('SIGCONT');
-  }
-}
-
 interface Hosts {
   readonly network: CorosyncNetwork;
-  readonly hosts: readonly Host[];
+  readonly hosts: readonly MonitorProcess[];
   /** Has a host of another cluster take the first LUN over, and says what comes of it. */
   readonly takeOver: () => Promise<string>;
   /** Has the array forget who is registered. */
@@ -80,12 +25,14 @@ interface Hosts {
 
 async function startHosts(count: number): Promise<Hosts> {
   const network = open.use(await startCorosyncNetwork(count));
-  const array = network.spawn(0, process.execPath, [program('array.ts'), storageAddress]);
-  const { value: port } = await createInterface({ input: array.stdout })[Symbol.asyncIterator]().next();
-  const hosts = Array.from({ length: count }, (_, index) => new Host(network, index + 1, port ?? '', count));
+  const port = await startArray(network);
+  const hosts = Array.from(
+    { length: count },
+    (_, index) => new MonitorProcess(network, index + 1, port, count),
+  );
   await Promise.all(hosts.map((host) => host.guard()));
   const run = async (name: string): Promise<string> => {
-    const other = network.spawn(0, process.execPath, [program(name), storageAddress, port ?? '']);
+    const other = network.spawn(0, process.execPath, [program(name), storageAddress, port]);
     const said = await createInterface({ input: other.stdout })[Symbol.asyncIterator]().next();
     return said.value ?? '';
   };
@@ -98,7 +45,7 @@ async function startHosts(count: number): Promise<Hosts> {
 }
 
 /** Waits until a host may have corosync end on others, some time after it has started. */
-async function trustsItself(host: Host): Promise<void> {
+async function trustsItself(host: MonitorProcess): Promise<void> {
   await vi.waitFor(async () => expect(await host.ask({ call: 'doubt' })).toMatchObject({ value: false }), {
     timeout: 60_000,
     interval: 1_000,
@@ -110,7 +57,7 @@ const every = { value: [true, true] };
 describe('hosts that share the LUNs of a real array, and a real corosync', () => {
   test('of two that lose each other, one goes on with all LUNs, and the other is reset', async () => {
     const { network, hosts } = await startHosts(2);
-    const [one, two] = hosts as [Host, Host];
+    const [one, two] = hosts as [MonitorProcess, MonitorProcess];
     expect(await one.ask('write 1')).toMatchObject(every);
     expect(await two.ask('write 2')).toMatchObject(every);
     // One that has left the cluster before decides nothing.
@@ -145,7 +92,7 @@ describe('hosts that share the LUNs of a real array, and a real corosync', () =>
     const ends = hosts.map(async (host) => ({ host, code: await host.end }));
     const { host: loser, code } = await Promise.race(ends);
     expect(code).toBe(9);
-    const [winner] = hosts.filter((host) => host !== loser) as [Host];
+    const [winner] = hosts.filter((host) => host !== loser) as [MonitorProcess];
     const number = hosts.indexOf(loser) + 1;
     await vi.waitFor(
       async () => expect(await winner.ask({ call: 'fence', host: number })).not.toHaveProperty('name'),
@@ -158,7 +105,7 @@ describe('hosts that share the LUNs of a real array, and a real corosync', () =>
 
   test('a host that was fenced is reset, also when the array has forgotten that', async () => {
     const { network, hosts, forget } = await startHosts(2);
-    const [one, two] = hosts as [Host, Host];
+    const [one, two] = hosts as [MonitorProcess, MonitorProcess];
     two.freeze();
     network.stop(2);
     await network.settled([1]);
@@ -176,7 +123,7 @@ describe('hosts that share the LUNs of a real array, and a real corosync', () =>
 
   test('what is under way by a path that comes back late gets to a LUN that had forgotten the hosts', async () => {
     const { hosts, forget } = await startHosts(2);
-    const [one, two] = hosts as [Host, Host];
+    const [one, two] = hosts as [MonitorProcess, MonitorProcess];
     await one.ask('lose a path');
     expect(await forget()).toBe('forgotten');
     const isForgotten = { state: 'open', why: expect.stringContaining('is not registered yet') };
@@ -203,7 +150,7 @@ describe('hosts that share the LUNs of a real array, and a real corosync', () =>
     long,
     async () => {
       const { network, hosts, forget } = await startHosts(3);
-      const [one, two, three] = hosts as [Host, Host, Host];
+      const [one, two, three] = hosts as [MonitorProcess, MonitorProcess, MonitorProcess];
       await one.ask('lose a path');
       three.freeze();
       network.stop(3);
@@ -220,7 +167,7 @@ describe('hosts that share the LUNs of a real array, and a real corosync', () =>
 
   test('a host writes on while the other one is shut down, and sees when it is not alone any more', async () => {
     const { network, hosts } = await startHosts(2);
-    const [one, two] = hosts as [Host, Host];
+    const [one, two] = hosts as [MonitorProcess, MonitorProcess];
     for (const scsiId of ['lun1', 'lun2']) await two.ask({ call: 'release', scsiId });
     await network.cut(2);
     await Promise.all([network.settled([1]), network.settled([2])]);
@@ -236,7 +183,7 @@ describe('hosts that share the LUNs of a real array, and a real corosync', () =>
 
   test('of two hosts one takes further LUNs into use while the other one is shut down', long, async () => {
     const { network, hosts } = await startHosts(2);
-    const [one, two] = hosts as [Host, Host];
+    const [one, two] = hosts as [MonitorProcess, MonitorProcess];
     for (const host of hosts) await host.ask({ call: 'release', scsiId: 'lun1' });
     await two.ask({ call: 'release', scsiId: 'lun2' });
     await one.ask('gone 2');
@@ -251,7 +198,7 @@ describe('hosts that share the LUNs of a real array, and a real corosync', () =>
 
   test('a host that hangs is fenced, cannot write when it wakes up, and is reset', async () => {
     const { network, hosts } = await startHosts(3);
-    const [one, two, three] = hosts as [Host, Host, Host];
+    const [one, two, three] = hosts as [MonitorProcess, MonitorProcess, MonitorProcess];
     three.freeze();
     network.stop(3);
     await network.settled([1, 2]);
@@ -280,13 +227,15 @@ describe('hosts that share the LUNs of a real array, and a real corosync', () =>
     const first = await Promise.race(ends);
     const second = await Promise.race(ends.filter((_, index) => hosts[index] !== first.host));
     expect([first.code, second.code]).toEqual([9, 9]);
-    const [survivor] = hosts.filter((host) => host !== first.host && host !== second.host) as [Host];
+    const [survivor] = hosts.filter((host) => host !== first.host && host !== second.host) as [
+      MonitorProcess,
+    ];
     expect(await survivor.ask('write 1')).toMatchObject(every);
   });
 
   test('a host does not trust itself after it was cut off, and is reset when its locks are gone', async () => {
     const { network, hosts } = await startHosts(3);
-    const [one, , three] = hosts as [Host, Host, Host];
+    const [one, , three] = hosts as [MonitorProcess, MonitorProcess, MonitorProcess];
     await network.cut(3);
     await network.settled([1, 2]);
     await network.settled([3]);
@@ -300,7 +249,7 @@ describe('hosts that share the LUNs of a real array, and a real corosync', () =>
 
   test('a host that has lost the storage is reset, unless nobody has it any more', long, async () => {
     const { hosts } = await startHosts(3);
-    const [one, two, three] = hosts as [Host, Host, Host];
+    const [one, two, three] = hosts as [MonitorProcess, MonitorProcess, MonitorProcess];
     await three.ask('lose all paths');
     expect(await three.end).toBe(9);
     expect(await one.ask('write 1')).toMatchObject(every);
@@ -311,7 +260,7 @@ describe('hosts that share the LUNs of a real array, and a real corosync', () =>
 
   test('a LUN that is cleared stays in the use of a host that lives', async () => {
     const { hosts } = await startHosts(2);
-    const [one, two] = hosts as [Host, Host];
+    const [one, two] = hosts as [MonitorProcess, MonitorProcess];
     await one.ask({ call: 'clear', scsiId: 'lun1' });
     await vi.waitFor(async () => expect(await two.ask('write 1')).toMatchObject(every), 60_000);
     expect(await one.ask('write 1')).toMatchObject(every);
@@ -319,7 +268,7 @@ describe('hosts that share the LUNs of a real array, and a real corosync', () =>
 
   test('another cluster takes a LUN from hosts that do not live, and from no others', long, async () => {
     const { hosts, takeOver } = await startHosts(2);
-    const [one, two] = hosts as [Host, Host];
+    const [one, two] = hosts as [MonitorProcess, MonitorProcess];
     expect(await takeOver()).toBe('SRInUse');
     expect(await one.ask('write 1')).toMatchObject(every);
     expect(await two.ask('write 1')).toMatchObject(every);

@@ -1,6 +1,6 @@
 /**
- * A host's monitor, with the real corosync and the real target, and without a kernel: `monitored-host.ts PORTAL PORT HOSTS`. Its paths are
- * sessions of its own, and a reset ends the process with code 9. Each line of its input is a request, `write N`, `held`, `gone HOST`, `undecided`, `lose dlm`, `lose all paths`, `lose a path` or `find it`; each is
+ * A host's monitor, with the real corosync and the real target, and without a kernel: `monitored-host.ts PORTAL PORT HOSTS [UUID]`. Its paths are
+ * sessions of its own, and a reset ends the process with code 9. Each line of its input is a request, `write N`, `held`, `shut down`, `gone HOST`, `undecided`, `lose dlm`, `lose all paths`, `lose a path` or `find it`; each is
  * answered by a line of JSON.
  */
 import { createInterface } from 'node:readline';
@@ -8,9 +8,10 @@ import { joinGroup } from '../../cluster/group/index.ts';
 import { guardedLuns } from '../../cluster/guard/guarded-luns.ts';
 import type { Request } from '../../cluster/guard/requests.ts';
 import { Monitor } from '../../cluster/monitor/monitor.ts';
+import { addFakeHa } from '../ha/fake-ha-host.ts';
 import { SessionPath } from './lun-hosts.ts';
 
-const [host = '', port, hosts] = process.argv.slice(2);
+const [host = '', port, hosts, uuid] = process.argv.slice(2);
 const name = `host-${process.pid}`;
 const paths = new Map<string, readonly SessionPath[]>(
   await Promise.all(
@@ -67,6 +68,7 @@ const monitor = new Monitor({
   reset: () => process.exit(9),
 });
 const { signal } = new AbortController();
+const ha = uuid ? await addFakeHa(monitor, uuid, signal) : undefined;
 void monitor.followCluster(signal);
 void monitor.luns.watch(signal);
 void monitor.stalemate.watch(signal);
@@ -97,8 +99,11 @@ async function answer(line: string): Promise<unknown> {
     paths.clear();
     return undefined;
   }
+  if (line === 'shut down') return await ha?.leave();
   const request = JSON.parse(line) as Request;
   if (request.call === 'doubt') return await monitor.mayHaveBeenLost();
+  if (request.call === 'ha') return ha?.summary;
+  if (request.call === 'confirm-off') await ha?.confirmOff();
   if (request.call === 'guard') await monitor.luns.guard(request.scsiId);
   if (request.call === 'release') await monitor.luns.release(request.scsiId);
   if (request.call === 'clear') await monitor.luns.clear(request.scsiId);

@@ -12,6 +12,8 @@ interface Node {
   readonly id: number;
   isUp: boolean;
   isFrozen: boolean;
+  /** `wait_for_all`: a host has no quorum until it has seen all hosts, or a host that has. */
+  waitsForAll: boolean;
   /** Hosts with the same number can communicate. */
   side: number;
   /** The membership that this host knows, and its number. */
@@ -34,6 +36,7 @@ export class Corosync {
       id: index + 1,
       isUp: false,
       isFrozen: false,
+      waitsForAll: true,
       side: 0,
       ring: 0,
       seen: [],
@@ -47,8 +50,12 @@ export class Corosync {
     return node.isUp ? node.seen : [];
   }
 
+  waitsForAll(id: number): boolean {
+    return this.#node(id).waitsForAll;
+  }
+
   start(id: number): void {
-    Object.assign(this.#node(id), { isUp: true, isFrozen: false, seen: [], ring: 0 });
+    Object.assign(this.#node(id), { isUp: true, isFrozen: false, waitsForAll: true, seen: [], ring: 0 });
     this.#formSoon(200);
   }
 
@@ -118,7 +125,8 @@ export class Corosync {
       if (isSame) continue;
       this.#rings += 1;
       const before = new Map(nodes.map((node) => [node, { ring: node.ring, seen: node.seen }]));
-      for (const node of nodes) Object.assign(node, { ring: this.#rings, seen: ids });
+      const waitsForAll = nodes.length < this.#nodes.length && nodes.every((node) => node.waitsForAll);
+      for (const node of nodes) Object.assign(node, { ring: this.#rings, seen: ids, waitsForAll });
       for (const node of nodes) {
         const { ring, seen } = before.get(node) ?? { ring: 0, seen: [] };
         const stayed = nodes.filter((each) => before.get(each)?.ring === ring).map(({ id }) => id);

@@ -4,6 +4,8 @@ import type { Pool } from './pool.ts';
 
 /** Seconds in which faults begin. */
 const period = 60;
+/** Milliseconds; long enough for high availability to call a host dead. */
+const longOutage = 90_000;
 
 export interface Event {
   readonly at: number;
@@ -33,13 +35,28 @@ const kinds = {
     host.end();
     return undefined;
   },
-  'a host loses the network': (pool, event) => {
+  'a host loses power for long': (pool, event) => {
     const host = hostOf(pool, event);
-    // Either of two hosts may fence the other one.
-    for (const each of pool.isPair ? pool.hosts : [host]) each.mayLose = true;
-    pool.corosync.move(host.id, host.id);
-    return () => pool.corosync.move(host.id, 0);
+    host.hasPower = false;
+    host.end(longOutage);
+    return undefined;
   },
+  'a host loses the network and the storage': isolate,
+  'a host loses the network, and the others the storage': (pool, event): (() => void) =>
+    endAll(
+      pool.hosts.map((host, index) =>
+        (host === hostOf(pool, event) ? cutNetwork : cutStorage)(pool, { ...event, host: index }),
+      ),
+    ),
+  'an admin disables high availability on a host, which is isolated before or after': (pool, event) => {
+    const { toolstack } = hostOf(pool, event);
+    if (toolstack?.runsVms === true) toolstack.isDisabled = true;
+    let end = pool.clock.after(event.path * 5_000, () => {
+      end = isolate(pool, event);
+    });
+    return () => end();
+  },
+  'a host loses the network': cutNetwork,
   'all hosts lose the network': (pool) => {
     for (const host of pool.hosts) {
       host.mayLose = true;
@@ -54,6 +71,7 @@ const kinds = {
     const path = host.paths.get(lun.id)?.[event.path % 2];
     if (path === undefined || path.state !== 'well') return undefined;
     path.state = 'silent';
+    noteLostPath(pool);
     const isWriting = host.uses(lun);
     return () => {
       path.state = 'well';
@@ -64,20 +82,14 @@ const kinds = {
     const path = hostOf(pool, event).paths.get(lunOf(pool, event).id)?.[event.path % 2];
     if (path === undefined || path.state !== 'well') return undefined;
     path.state = 'none';
+    noteLostPath(pool);
     return () => {
       path.state = 'well';
     };
   },
-  'a host loses the storage': (pool, event) => {
-    const host = hostOf(pool, event);
-    host.mayLose = true;
-    const paths = [...host.paths.values()].flat().filter(({ state }) => state === 'well');
-    for (const path of paths) path.state = 'silent';
-    return () => {
-      for (const path of paths) path.state = 'well';
-    };
-  },
+  'a host loses the storage': cutStorage,
   'the array restarts': (pool) => {
+    pool.hasStorageFault = true;
     for (const { weather } of pool.luns) weather.isSilent = true;
     return () => {
       pool.forget();
@@ -108,6 +120,40 @@ const kinds = {
     return undefined;
   },
 } satisfies Readonly<Record<string, Happening>>;
+
+function endAll(ends: readonly (() => void)[]): () => void {
+  return () => {
+    for (const end of ends) end();
+  };
+}
+
+function isolate(pool: Pool, event: Event): () => void {
+  return endAll([cutNetwork(pool, event), cutStorage(pool, event)]);
+}
+
+function cutNetwork(pool: Pool, event: Event): () => void {
+  const host = hostOf(pool, event);
+  // Either of two hosts may fence the other one.
+  for (const each of pool.isPair ? pool.hosts : [host]) each.mayLose = true;
+  pool.corosync.move(host.id, host.id);
+  return () => pool.corosync.move(host.id, 0);
+}
+
+function cutStorage(pool: Pool, event: Event): () => void {
+  const host = hostOf(pool, event);
+  host.mayLose = true;
+  const paths = [...host.paths.values()].flat().filter(({ state }) => state === 'well');
+  for (const path of paths) path.state = 'silent';
+  noteLostPath(pool);
+  return () => {
+    for (const path of paths) path.state = 'well';
+  };
+}
+
+function noteLostPath(pool: Pool): void {
+  const byLun = pool.hosts.flatMap(({ paths }) => [...paths.values()]);
+  pool.hasStorageFault ||= byLun.some((paths) => paths.every(({ state }) => state !== 'well'));
+}
 
 export function chooseEvents(random: Random): readonly Event[] {
   const names = Object.keys(kinds) as (keyof typeof kinds)[];

@@ -1,6 +1,8 @@
 /** A simulated host with the real monitor and a guest that writes to each LUN. */
+import { addAbortListener } from 'node:events';
 import { Monitor } from '../../../cluster/monitor/monitor.ts';
 import type { Key } from '../../../cluster/reservations/index.ts';
+import { FakeToolstack } from './fake-toolstack.ts';
 import { clusterName, type Pool, type SimulatedLun } from './pool.ts';
 import { SimulatedPath } from './storage.ts';
 
@@ -10,6 +12,8 @@ const attachPause = 5_000;
 
 export class SimulatedHost {
   readonly id: number;
+  /** Set in pools with high availability. */
+  readonly toolstack: FakeToolstack | undefined;
   readonly #pool: Pool;
   #starts = 0;
   isAlive = false;
@@ -31,6 +35,7 @@ export class SimulatedHost {
   constructor(pool: Pool, id: number) {
     this.#pool = pool;
     this.id = id;
+    this.toolstack = pool.hasHa ? new FakeToolstack(pool, this) : undefined;
   }
 
   /** Identifies this host from its last start on. */
@@ -58,7 +63,7 @@ export class SimulatedHost {
       if (state?.state !== 'well') return `says that ${id} is ${state?.state} (${state?.why})`;
       if (this.#held.has(id)) return `holds the writes to ${id}`;
     }
-    return undefined;
+    return this.toolstack?.lack;
   }
 
   start(): void {
@@ -79,6 +84,7 @@ export class SimulatedHost {
     }
     this.#pool.corosync.start(this.id);
     this.startMonitor();
+    this.toolstack?.boot();
     for (const each of this.#pool.luns) void this.#useLun(each, this.life);
   }
 
@@ -87,7 +93,9 @@ export class SimulatedHost {
     this.#ending.abort();
     this.#ending = new AbortController();
     const { signal } = this.#ending;
-    const monitor = new Monitor(this.#kernel(signal));
+    const kernel = this.#kernel(signal);
+    const monitor = new Monitor(kernel);
+    this.toolstack?.connect(monitor, kernel.reset, signal);
     this.#monitor = monitor;
     this.#monitorStartedAt = this.#pool.clock.now;
     for (const follow of [
@@ -98,13 +106,31 @@ export class SimulatedHost {
       follow.catch((error: Error) => this.#pool.fault(`the monitor of host${this.id} ended: ${error.stack}`));
   }
 
-  /** KeyedMutex the host off, and starts it again later. */
-  end(): void {
+  reset(why: string): void {
+    const pool = this.#pool;
+    pool.tell(`host${this.id} is reset: ${why}`);
+    // With high availability, a host cannot wait without the other hosts and the storage.
+    const isIsolated =
+      pool.hasHa && pool.corosync.seenBy(this.id).length * 2 <= pool.hosts.length && pool.hasStorageFault;
+    if (!this.mayLose && !isIsolated) pool.fault(`host${this.id} was healthy and is reset: ${why}`);
+    this.end();
+    // All hosts are reset if the array has forgotten its registrations while they were separated.
+    if (
+      !pool.hasForgotten &&
+      !(pool.hasHa && (pool.hasStorageFault || this.#hasSlept)) &&
+      pool.hosts.every(({ isAlive, hasPower }) => !isAlive && hasPower)
+    )
+      pool.fault('all hosts are off');
+  }
+
+  /** Turns the host off, and starts it again after some milliseconds. */
+  end(pause = bootTime): void {
     if (!this.isAlive) return;
     this.isAlive = false;
     this.#ending.abort();
     this.#pool.corosync.end(this.id);
-    this.#pool.clock.after(bootTime, () => this.start());
+    this.toolstack?.end();
+    this.#pool.clock.after(pause, () => this.start());
   }
 
   freeze(): void {
@@ -123,10 +149,9 @@ export class SimulatedHost {
   async run<T>(work: (monitor: Monitor) => Promise<T>): Promise<T> {
     if (this.#monitor === undefined) throw new Error('it has no monitor');
     const { signal } = this.#ending;
-    const ended = new Promise<never>((_, reject) => {
-      signal.addEventListener('abort', () => reject(new Error('the monitor has ended')));
-    });
-    return await Promise.race([work(this.#monitor), ended]);
+    const ended = Promise.withResolvers<never>();
+    using _ = addAbortListener(signal, () => ended.reject(new Error('the monitor has ended')));
+    return await Promise.race([work(this.#monitor), ended.promise]);
   }
 
   /** Whether a guest writes to a LUN. */
@@ -213,13 +238,7 @@ export class SimulatedHost {
       },
       hasLeftoverLocks: async () => false,
       reset: (why: string) => {
-        if (signal.aborted || this.life !== life) return;
-        pool.tell(`host${this.id} is reset: ${why}`);
-        if (!this.mayLose) pool.fault(`host${this.id} was healthy and is reset: ${why}`);
-        this.end();
-        // All hosts are reset if the array has forgotten its registrations while they were separated.
-        if (!pool.hasForgotten && pool.hosts.every(({ isAlive, hasPower }) => !isAlive && hasPower))
-          pool.fault('all hosts are off');
+        if (!signal.aborted && this.life === life) this.reset(why);
       },
       readRecord: () => undefined,
       adopt: async () => {},
@@ -235,6 +254,7 @@ export class SimulatedHost {
     while (!this.#attached.has(lun.id)) {
       await clock.sleep(attachPause);
       if (isOver()) return;
+      if (this.#pool.corosync.waitsForAll(this.id)) continue;
       await this.run((monitor) => monitor.luns.guard(lun.id)).then(
         () => this.#attached.add(lun.id),
         () => {},

@@ -30,6 +30,10 @@ export class Pool {
   readonly hosts: readonly SimulatedHost[];
   readonly luns: readonly SimulatedLun[];
   readonly corosync: Corosync;
+  /** Whether high availability is on. */
+  readonly hasHa: boolean;
+  /** Whether a fault has kept a host from all paths to a LUN, or a LUN has forgotten a host. */
+  hasStorageFault = false;
   /** The failures of this pool. */
   readonly faults: string[] = [];
   readonly story: string[] = [];
@@ -54,6 +58,7 @@ export class Pool {
       replayed: new Set(),
       joinsPaths: random.below(4) === 0,
     }));
+    this.hasHa = random.below(2) === 0;
     this.corosync = new Corosync(clock, hosts, () => this.#fenceTheLost());
     this.hosts = Array.from({ length: hosts }, (_, index) => new SimulatedHost(this, index + 1));
   }
@@ -65,6 +70,7 @@ export class Pool {
   /** Notes that an array has forgotten its registrations. Hosts without quorum or with a new monitor may then be reset. */
   forget(): void {
     this.hasForgotten = true;
+    this.hasStorageFault = true;
     this.#forgotAt = this.clock.now;
     for (const host of this.hosts)
       if (!this.isQuorate(this.corosync.seenBy(host.id)) || host.hasNewMonitor) host.mayLose = true;

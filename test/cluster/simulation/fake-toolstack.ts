@@ -1,0 +1,142 @@
+/** A fake xapi and a fake watchdog for the real high availability of a simulated host. */
+import type { HighAvailability } from '../../../cluster/ha/index.ts';
+import { watchdogTimeout } from '../../../cluster/ha/lease.ts';
+import type { ScriptResult } from '../../../cluster/ha/scripts.ts';
+import type { HaState } from '../../../cluster/ha/state.ts';
+import type { Monitor } from '../../../cluster/monitor/monitor.ts';
+import { type LivesetHost, parseLiveset, uuidOf } from '../../ha/liveset.ts';
+import type { SimulatedHost } from './host.ts';
+import type { Pool, SimulatedLun } from './pool.ts';
+
+/** Milliseconds: xapi's timeout T, and the pause between two queries, and between two feedings of the watchdog. */
+const haTimeout = 15_000;
+const pause = 2_000;
+
+export class FakeToolstack {
+  readonly #pool: Pool;
+  readonly #host: SimulatedHost;
+  #ha: HighAvailability | undefined;
+  #saved: HaState | undefined;
+  #stopWatchdog = (): void => {};
+  #liveset: readonly LivesetHost[] = [];
+  /** Whether an admin has asked for `xe host-emergency-ha-disable`. */
+  isDisabled = false;
+  runsVms = false;
+  isCoordinator = false;
+
+  constructor(pool: Pool, host: SimulatedHost) {
+    this.#pool = pool;
+    this.#host = host;
+  }
+
+  /** The first problem; undefined if there is none. */
+  get lack(): string | undefined {
+    if (this.isDisabled) return undefined;
+    if (!this.runsVms) return 'has not joined high availability';
+    if (this.#liveset.some(({ liveness }) => !liveness)) return 'calls a host dead';
+    return this.#liveset.some(({ master }) => master) ? undefined : 'knows no coordinator';
+  }
+
+  /** Whether this host believes that another one may run VMs. */
+  #callsLive(host: number): boolean {
+    return this.#liveset.some(({ id, liveness }) => id === host && liveness);
+  }
+
+  /** Connects a new monitor. */
+  connect(monitor: Monitor, reset: (why: string) => void, signal: AbortSignal): void {
+    const [pool, host] = [this.#pool, this.#host];
+    const lun = pool.luns[0] as SimulatedLun;
+    const hosts = pool.hosts.map(({ id }) => ({ nodeId: id, uuid: uuidOf(id) }));
+    const ha = monitor.addHa({
+      uuid: uuidOf(host.id),
+      boot: host.life,
+      store: {
+        read: () => this.#saved,
+        write: (state) => {
+          if (!signal.aborted) this.#saved = state;
+        },
+      },
+      readSettings: () => ({ generation: 'first', timeout: haTimeout, hosts }),
+      findHeartbeatSr: () =>
+        host.uses(lun) ? { scsiId: lun.id, hasRedoLog: true, hasLocks: true } : undefined,
+      startWatchdog: async () => {
+        if (!signal.aborted) this.#feedWatchdog();
+      },
+      isAllStorageFenced: async () => false,
+      // Timers of a frozen host still fire in the simulation.
+      reset: (why) => host.isFrozen || reset(why),
+    });
+    this.#ha = ha;
+    ha.follow(signal).catch((error: Error) => pool.fault(`HA of host${host.id} ended: ${error.stack}`));
+    void (async () => {
+      for (; !signal.aborted; await pool.clock.sleep(pause)) {
+        if (host.isFrozen) continue;
+        if (ha.lease.state === 'valid') this.#feedWatchdog();
+        if (ha.lease.state === 'none') this.#stopWatchdog();
+      }
+    })();
+  }
+
+  /** Follows the power of the host. */
+  boot(): void {
+    this.#runXapi(this.#host.life).catch(({ message }: Error) =>
+      this.#pool.fault(`host${this.#host.id}: ${message}`),
+    );
+  }
+
+  end(): void {
+    this.#stopWatchdog();
+    this.runsVms = false;
+    this.isCoordinator = false;
+    this.isDisabled = false;
+    this.#liveset = [];
+  }
+
+  #feedWatchdog(): void {
+    this.#stopWatchdog();
+    this.#stopWatchdog = this.#pool.clock.after(watchdogTimeout * 1000, () =>
+      this.#host.reset('Its watchdog has run out'),
+    );
+  }
+
+  async #runXapi(life: string): Promise<void> {
+    const { clock } = this.#pool;
+    const call = (line: string) => this.#call(line, life);
+    if (life === '1.1') while ((await call('ha_set_pool_state init')).code !== 0) await clock.sleep(pause);
+    while ((await call('ha_start_daemon')).code !== 0) await clock.sleep(pause);
+    this.runsVms = true;
+    for (; !this.isDisabled; await clock.sleep(pause)) {
+      this.#judge(parseLiveset((await call('ha_query_liveset')).text, this.#host.id));
+      if (this.#liveset.some(({ master }) => master) || (await call('ha_propose_master')).text !== 'TRUE')
+        continue;
+      if (this.#pool.hosts.some(({ toolstack }) => toolstack?.isCoordinator))
+        throw new Error('it is a second coordinator');
+      this.#pool.tell(`host${this.#host.id} is the coordinator`);
+      this.isCoordinator = true;
+    }
+    for (const line of ['ha_disarm_fencing', 'ha_stop_daemon', 'ha_set_excluded'])
+      if ((await call(line)).code !== 0) throw new Error(`${line} has failed`);
+  }
+
+  #judge(liveset: readonly LivesetHost[]): void {
+    for (const { id, liveness } of liveset) {
+      const runsVms = this.#pool.hosts[id - 1]?.toolstack?.runsVms === true;
+      // A host that is cut off does not hear that another host has returned. It is fenced then, and cannot act.
+      if (!liveness && runsVms && (this.#callsLive(id) || !this.#host.mayLose))
+        throw new Error(`it calls host${id} dead, which runs VMs`);
+    }
+    this.#liveset = liveset;
+  }
+
+  /** Repeats a script after a restart of the monitor, as its client does. Never returns after the host's end. */
+  async #call(line: string, life: string): Promise<ScriptResult> {
+    const host = this.#host;
+    let result: ScriptResult | undefined;
+    for (;;) {
+      if (!host.isAlive || host.life !== life) await new Promise(() => {});
+      if (host.isFrozen) await this.#pool.clock.sleep(pause);
+      else if (result !== undefined) return result;
+      else result = await host.run(async () => await this.#ha?.scripts.run(line)).catch(() => undefined);
+    }
+  }
+}
