@@ -26,7 +26,7 @@ function facts(changes: Partial<LunFacts>): LunFacts {
     quorum: standing(3, 'in touch'),
     hearsPeers: true,
     hasNotes: false,
-    isFirstDecided: true,
+    hasWonEarlierLuns: true,
     ...changes,
   };
 }
@@ -73,7 +73,7 @@ describe('a host of two', () => {
   });
 
   it('leaves the race to the first LUN that both hosts share', () => {
-    expect(nextStep(facts({ ...two, isFirstDecided: false }))).toBe('wait');
+    expect(nextStep(facts({ ...two, hasWonEarlierLuns: false }))).toBe('wait');
   });
 
   it('is reset when the other host has reserved the LUN, or has registered without it', () => {

@@ -14,8 +14,8 @@ export interface LunFacts {
   readonly hearsPeers: boolean | undefined;
   /** Whether the LUN can have a note that this host was fenced. Only clusters of two hosts write notes. */
   readonly hasNotes: boolean;
-  /** Whether this host is registered on the first LUN that it shares with its peer, or this is that LUN. */
-  readonly isFirstDecided: boolean;
+  /** Whether this host, and not its peer, is registered on each LUN with a lower SCSI id. */
+  readonly hasWonEarlierLuns: boolean;
 }
 
 /**
@@ -40,11 +40,11 @@ export function nextStep(facts: LunFacts): LunStep {
   return isTaken || (hearsPeers && !quorum.mayBeFenced) ? 'reset' : 'wait';
 }
 
-function canUseNote({ found, quorum, hasNotes, isFirstDecided }: LunFacts): boolean {
+function canUseNote({ found, quorum, hasNotes, hasWonEarlierLuns }: LunFacts): boolean {
   // A fence ends with a reservation. Without one, the target has forgotten both hosts.
   if (!hasNotes || found.reservation !== undefined) return false;
   // If this host is cut off, a registered peer believes that this host is lost. On the other LUNs the two hosts could each win one.
-  return !quorum.mayBeFenced || (found.others.length === 0 && isFirstDecided);
+  return !quorum.mayBeFenced || (found.others.length === 0 && hasWonEarlierLuns);
 }
 
 /** Whether the host has to suspend its writes: its registered peers may be fencing it. */

@@ -76,10 +76,9 @@ export class LunFencing {
     try {
       await fenceOnLun(paths, this.#contact.self, this.#contact.contender(host));
       lun.seenAt = performance.now();
-    } catch (error) {
-      // The other host may have been faster.
+    } finally {
+      // The other host may have been faster, and the next LUN depends on the winner of this one.
       await this.#keeper.check(scsiId);
-      throw error;
     }
   }
 }

@@ -113,7 +113,6 @@ export class LunKeeper {
     found: Registrations,
   ): Promise<Exclude<LunStep, 'ask-peers' | 'ask-note'> | 'return'> {
     const place = this.#contact.placeOf(this.#contact.facts?.nodeId);
-    const [first = scsiId] = [...this.luns.keys()].sort();
     const facts = (hearsPeers: boolean | undefined): LunFacts => ({
       found,
       hasStrangers: this.#contact.strangers(found.others).length > 0,
@@ -121,7 +120,7 @@ export class LunKeeper {
       quorum: this.#contact.quorum,
       hearsPeers,
       hasNotes: place !== undefined,
-      isFirstDecided: first === scsiId || isRegistered(this.luns.get(first)?.state.state),
+      hasWonEarlierLuns: [...this.luns].every(([id, earlier]) => id >= scsiId || this.#hasWon(earlier)),
     });
     let step = nextStep(facts(undefined));
     if (step === 'ask-peers') step = nextStep(facts(await this.#contact.hasAllMessages()));
@@ -134,6 +133,12 @@ export class LunKeeper {
     lun.restore(registered);
     log('warning', `the LUN ${scsiId} had forgotten both hosts, and this one continues there`);
     return 'return';
+  }
+
+  /** A registration alone proves nothing, because the peer can still win a LUN on which both hosts are registered. */
+  #hasWon({ state, reading }: LunRegistration): boolean {
+    const keys = (this.#contact.facts?.members ?? []).map(({ nodeId }) => this.#contact.contender(nodeId).key);
+    return isRegistered(state.state) && reading !== undefined && !reading.others.some((key) => keys.includes(key));
   }
 
   /** Keeps this host registered on all paths, and suspends or resumes its writes. */

@@ -5,7 +5,7 @@ import { PluginError } from '../../../src/smapi/errors.ts';
 import type { Clock } from './clock.ts';
 
 /** Milliseconds until a host counts as lost, and until a message arrives. */
-const token = 1_500;
+export const tokenTimeout = 1_500;
 const latency = 2;
 
 interface Node {
@@ -63,18 +63,18 @@ export class Corosync {
     const node = this.#node(id);
     node.monitor?.end(gone());
     Object.assign(node, { isUp: false, isFrozen: false, monitor: undefined });
-    this.#formSoon(token);
+    this.#formSoon(tokenTimeout);
   }
 
   freeze(id: number, isFrozen: boolean): void {
     this.#node(id).isFrozen = isFrozen;
-    this.#formSoon(token);
+    this.#formSoon(tokenTimeout);
   }
 
   /** Moves a host to another side of a split network. */
   move(id: number, side: number): void {
     this.#node(id).side = side;
-    this.#formSoon(token);
+    this.#formSoon(tokenTimeout);
   }
 
   join(id: number): Group {

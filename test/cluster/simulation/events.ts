@@ -1,5 +1,6 @@
 /** Random faults of a simulated pool. */
 import type { Random } from '../../support/random.ts';
+import { tokenTimeout } from './corosync.ts';
 import type { Pool } from './pool.ts';
 
 /** Seconds in which faults begin. */
@@ -57,6 +58,13 @@ const kinds = {
     return () => end();
   },
   'a host loses the network': cutNetwork,
+  'a host loses the network, and LUNs forget their registrations when that is noticed': (pool, event) => {
+    const forget = (): void => {
+      pool.forget();
+      for (const { lun } of event.path === 0 ? pool.luns : [lunOf(pool, event)]) lun.forget();
+    };
+    return endAll([cutNetwork(pool, event), pool.clock.after(tokenTimeout + event.host * 20, forget)]);
+  },
   'all hosts lose the network': (pool) => {
     for (const host of pool.hosts) {
       host.mayLose = true;

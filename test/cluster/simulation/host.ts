@@ -114,9 +114,9 @@ export class SimulatedHost {
       pool.hasHa && pool.corosync.seenBy(this.id).length * 2 <= pool.hosts.length && pool.hasStorageFault;
     if (!this.mayLose && !isIsolated) pool.fault(`host${this.id} was healthy and is reset: ${why}`);
     this.end();
-    // All hosts are reset if the array has forgotten its registrations while they were separated.
+    // Three or more hosts are all reset if the array has forgotten its registrations while they were separated.
     if (
-      !pool.hasForgotten &&
+      (pool.isPair || !pool.hasForgotten) &&
       !(pool.hasHa && (pool.hasStorageFault || this.#hasSlept)) &&
       pool.hosts.every(({ isAlive, hasPower }) => !isAlive && hasPower)
     )

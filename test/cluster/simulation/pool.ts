@@ -12,6 +12,7 @@ export const clusterName = 'pool';
 /** Milliseconds. */
 const replayTime = 50;
 const refencePause = 1_000;
+const agentStart = 3_000;
 const openTime = 4_000;
 
 export interface SimulatedLun {
@@ -148,6 +149,7 @@ export class Pool {
     const [fencer, task] = [by.life, `${by.life} ${life}`];
     if (this.#fencing.has(task) || this.#fenced.has(life)) return;
     this.#fencing.add(task);
+    await this.clock.sleep(this.random.below(agentStart));
     while (by.isAlive && by.life === fencer && lost.life === life && !this.#fenced.has(life)) {
       try {
         await by.run((monitor) => monitor.fence(lost.id));
