@@ -17,6 +17,27 @@ export class LunFencing {
   }
 
   /**
+   * Keeps a host that may be fenced itself from asking for a fence. The other host resets itself when it receives the request, so both
+   * would be lost. A request of a host that is cut off can arrive too, if the network returns at that moment.
+   *
+   * @throws PluginError `NotFenced`.
+   */
+  requireUnfenced(host: number): void {
+    const { quorum } = this.#contact;
+    const [first] = [...this.#keeper.luns.keys()].sort();
+    for (const [scsiId, { seenAt, silentSince }] of this.#keeper.luns) {
+      const mayBeFenced = quorum.present.has(host)
+        ? quorum.wasInDoubtSince(seenAt)
+        : quorum.mayBeFenced && scsiId === first && silentSince !== undefined;
+      if (!mayBeFenced) continue;
+      throw new PluginError(
+        'NotFenced',
+        `Node ${host} may still write (this host was cut off, and has not read its registration on the LUN ${scsiId} since).`,
+      );
+    }
+  }
+
+  /**
    * Fences a host on all LUNs, in the order of their SCSI ids. If two hosts fence each other, the first LUN that they share
    * decides.
    */

@@ -137,8 +137,12 @@ export class LunKeeper {
 
   /** A registration alone proves nothing, because the peer can still win a LUN on which both hosts are registered. */
   #hasWon({ state, reading }: LunRegistration): boolean {
-    const keys = (this.#contact.facts?.members ?? []).map(({ nodeId }) => this.#contact.contender(nodeId).key);
-    return isRegistered(state.state) && reading !== undefined && !reading.others.some((key) => keys.includes(key));
+    const keys = (this.#contact.facts?.members ?? []).map(
+      ({ nodeId }) => this.#contact.contender(nodeId).key,
+    );
+    return (
+      isRegistered(state.state) && reading !== undefined && !reading.others.some((key) => keys.includes(key))
+    );
   }
 
   /** Keeps this host registered on all paths, and suspends or resumes its writes. */

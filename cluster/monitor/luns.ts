@@ -221,6 +221,11 @@ export class Luns {
     return { done: [], failed: { [scsiId]: this.#keeper.luns.get(scsiId)?.state.why ?? state } };
   }
 
+  /** @throws PluginError `NotFenced` if this host must not ask for the fence of a host. */
+  requireUnfenced(host: number): void {
+    this.#fencing.requireUnfenced(host);
+  }
+
   /** Fences a host on all LUNs. */
   takeAway(host: number): Promise<Outcome> {
     return this.#fencing.fence(host, () => this.updateWrites());

@@ -123,6 +123,7 @@ export class Monitor {
   /** Asks all hosts to fence a host. */
   async fence(host: number): Promise<void> {
     const { peers } = this.#contact.inTouch();
+    this.luns.requireUnfenced(host);
     await peers.ask({ fence: host });
     log('warning', `node ${host} is fenced: it cannot write to any LUN of the cluster`);
     this.#host.tellFenced(host);
