@@ -99,7 +99,10 @@ const kinds = {
   'the array restarts': (pool) => {
     pool.hasStorageFault = true;
     for (const { weather } of pool.luns) weather.isSilent = true;
+    const began = pool.clock.now;
     return () => {
+      for (const path of pool.hosts.flatMap(({ paths }) => [...paths.values()].flat()))
+        path.noteRestart(began);
       pool.forget();
       for (const { lun, weather } of pool.luns) {
         lun.losePower();

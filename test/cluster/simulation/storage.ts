@@ -60,6 +60,11 @@ export class SimulatedPath implements LunPath {
     this.#isWellSince = this.#clock.now;
   }
 
+  /** multipathd cannot find a path that returns while its array restarts. Its pause begins after the restart. */
+  noteRestart(began: number): void {
+    if (this.#isWellSince + multipathPause >= began) this.#isWellSince = this.#clock.now;
+  }
+
   /** Whether multipathd sends writes of guests to this path. */
   get isUsed(): boolean {
     const isFound = this.#clock.now - this.#isWellSince > multipathPause;
