@@ -9,6 +9,7 @@ import {
   type Registrations,
   readRegistrations,
   register,
+  registerAll,
   unregister,
 } from '../reservations/index.ts';
 import { hostOf } from '../reservations/keys.ts';
@@ -38,7 +39,7 @@ export class LunRegistration {
 
   /** Registers all paths of a LUN that this host begins to use. */
   async begin(paths: readonly LunPath[]): Promise<void> {
-    this.restore(await register(paths, this.key));
+    this.restore(await registerAll(paths, this.key));
     this.#count = (await readRegistrations(paths, this.key)).own;
     this.seenAt = performance.now();
   }

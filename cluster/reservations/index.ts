@@ -14,6 +14,7 @@ export {
   type Registrations,
   readRegistrations,
   register,
+  registerAll,
   requireAllPaths,
   reserve,
   unregister,

@@ -64,11 +64,41 @@ export function countRegistrations(paths: readonly LunPath[]): Promise<number> {
  * @throws PluginError `LunSilent` if none answers, `ReservationsUnsupported`.
  */
 export async function register(paths: readonly LunPath[], own: Key): Promise<readonly string[]> {
-  const registered = await Promise.allSettled(
+  return namesOf(await registerEach(paths, own));
+}
+
+/**
+ * Does the same before a host begins to use a LUN. Multipath would write by a path that is slow or has no room for its registration, and
+ * gfs2 would give up after that write was refused. A port that lacks the LUN gets no writes.
+ *
+ * @throws PluginError as {@link register}, also for one such path.
+ */
+export async function registerAll(paths: readonly LunPath[], own: Key): Promise<readonly string[]> {
+  const results = await registerEach(paths, own);
+  for (const [index, result] of results.entries()) {
+    if (result.status === 'fulfilled') continue;
+    if (result.reason instanceof NoRoom) throw result.reason;
+    const hasAnswered = result.reason instanceof PluginError;
+    if (!hasAnswered && paths[index]?.isInUse === true) throw silent(result.reason);
+  }
+  return namesOf(results);
+}
+
+class NoRoom extends PluginError {
+  constructor(path: LunPath) {
+    super(
+      'ReservationsUnsupported',
+      `The LUN stores no more registrations (${path.name}), and each path of each host needs one. Use fewer paths, raise the limit on the array, or give cluster.json power fencing.`,
+    );
+  }
+}
+
+function registerEach(paths: readonly LunPath[], own: Key): Promise<readonly PromiseSettledResult<string>[]> {
+  return Promise.allSettled(
     paths.map(async (path) => {
       const before = await askRegistered(path);
       const outcome = await registerBy(path, own);
-      if (outcome === 'no room') throw refused(path, 'has no room for another registration');
+      if (outcome === 'no room') throw new NoRoom(path);
       if (outcome === 'done') return path.name;
       // Some targets return an error after they have made the change. The key alone proves nothing: another path may have registered it.
       const after = await askRegistered(path);
@@ -77,8 +107,11 @@ export async function register(paths: readonly LunPath[], own: Key): Promise<rea
       return path.name;
     }),
   );
-  const names = registered.filter((one) => one.status === 'fulfilled').map(({ value }) => value);
-  if (names.length === 0) throw firstError(registered);
+}
+
+function namesOf(results: readonly PromiseSettledResult<string>[]): readonly string[] {
+  const names = results.filter((one) => one.status === 'fulfilled').map(({ value }) => value);
+  if (names.length === 0) throw firstError(results);
   return names;
 }
 

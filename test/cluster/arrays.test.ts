@@ -9,6 +9,7 @@ import {
   preempt,
   readRegistrations,
   register,
+  registerAll,
   reserve,
   unregister,
 } from '../../cluster/reservations/index.ts';
@@ -66,6 +67,20 @@ it('keeps registrations through a power loss, even after a host has left or a co
 it('counts a path as unregistered if the array has no room for it', async () => {
   lun.room = 1;
   expect(await register([a, b], own)).toEqual(['a']);
+});
+
+it('refuses to begin with a LUN that has no room for one of the paths', async () => {
+  lun.room = 1;
+  await expect(registerAll([a, b], own)).rejects.toThrow('stores no more registrations (b)');
+});
+
+it('refuses to begin while a path times out, but not if its port lacks the LUN', async () => {
+  b.says = () => {
+    throw new Error('b does not answer within 8 s');
+  };
+  await expect(registerAll([a, b], own)).rejects.toMatchObject({ name: 'LunSilent' });
+  b.says = () => check(5, 0x25);
+  expect(await registerAll([a, b], own)).toEqual(['a']);
 });
 
 it('fences the second of two hosts even if the first path is not registered', async () => {
