@@ -2,6 +2,7 @@
 ## make test      lint, types and tests, in 8 minutes; or a part: FILES="volume/gc test/gc"
 ## make test-all  the rest: long rounds, more crashes, two scenarios with virtual machines; or a part by FILES
 ## make simulate  pools of simulated hosts with random faults, for SECONDS=3600; or one pool by SEED=
+## make mutate    remove each rule of fencing once, which the simulation must notice
 ## make asan      the initiator's tests under AddressSanitizer, with a leak check
 ## make bench     the benchmarks, or BENCH=datapath; figures go to bench/figures, with SIZE=quick to build/figures
 ## make install   the plugins, below DESTDIR
@@ -37,7 +38,7 @@ GYP := $(NODE) node_modules/node-gyp/bin/node-gyp.js --nodedir=$(CURDIR)/node_mo
 SOURCES = $(shell find src scsi formats volume datapath cluster cli plugins native/lib -name '*.ts' -not -name '*.test.ts')
 NATIVE_SOURCES = $(shell find native src datapath cluster packaging -name '*.cc' -o -name '*.h' -o -name '*.gyp')
 
-.PHONY: help demo test test-all test-tools simulate lint asan bench install package clean packages root lab lab-box lab-check lab-down \
+.PHONY: help demo test test-all test-tools simulate mutate lint asan bench install package clean packages root lab lab-box lab-check lab-down \
   lab-install lab-packages lab-scenario lab-ssh lab-up npm-compiled npm-sources
 
 help:
@@ -57,6 +58,9 @@ test-tools: build/fault-points/.built build/debian-root.list packages
 
 simulate: build/Release/.built
 	$(NODE) test/cluster/simulation/main.ts $(if $(SEED),--seed $(SEED) --pools 1,--seed $$RANDOM --seconds $(or $(SECONDS),3600))
+
+mutate: build/Release/.built
+	$(NODE) test/cluster/simulation/remove-rules.ts
 
 lint: node_modules/.installed
 	$(NODE) node_modules/@biomejs/biome/bin/biome check .

@@ -17,6 +17,12 @@ export function placeholderKey(key: Key): Key {
   return `${key.slice(0, 12)}0000`;
 }
 
+/** Each check of a LUN needs the prefix for every key. */
+const prefixes = new Map<string, string>();
+
 function prefixOf(cluster: string): string {
-  return `6732${createHash('sha256').update(cluster).digest('hex').slice(0, 8)}`;
+  const prefix =
+    prefixes.get(cluster) ?? `6732${createHash('sha256').update(cluster).digest('hex').slice(0, 8)}`;
+  prefixes.set(cluster, prefix);
+  return prefix;
 }

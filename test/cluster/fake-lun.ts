@@ -16,15 +16,31 @@ export class FakeLun {
   readonly asked: number[] = [];
   /** The highest number of registrations. */
   room = Number.POSITIVE_INFINITY;
+  /** Whether it can keep registrations through a power loss. */
+  hasAptpl = true;
+  /** Whether the pool of its thin array is full. */
+  isFull = false;
+  /** Whether a write to an allocated block needs no space. */
+  overwritesInPlace = true;
   /** The registration that holds the reservation. */
   #holder: string | undefined;
   #keeps = false;
   #generation = 0;
   readonly #blocks = new Map<string, Uint8Array>();
+  /** How often the queued commands of each registration were aborted, and those of all. */
+  readonly #aborts = new Map<string, number>();
+  #restarts = 0;
 
   /** Forgets all registrations unless it was told to keep them. */
   losePower(): void {
+    this.#restarts += 1;
     if (!this.#keeps) this.forget();
+  }
+
+  /** Queues a command. Returns a function that tells whether it is still queued. */
+  queue(registration: string): () => boolean {
+    const [aborts, restarts] = [this.#aborts.get(registration), this.#restarts];
+    return () => this.#aborts.get(registration) === aborts && this.#restarts === restarts;
   }
 
   /** Whether a path with this registration may write. */
@@ -34,13 +50,14 @@ export class FakeLun {
 
   /** Forgets all registrations, as after a failover to a controller without them. */
   forget(): void {
+    this.#restarts += 1;
     this.keys.clear();
     this.#holder = undefined;
   }
 
   answer(path: string, block: Uint8Array, dataOut: Uint8Array = nothing): ScsiAnswer {
     const [operation = 0, second = 0] = block;
-    const place = Buffer.from(block.subarray(2, 10)).toString('hex');
+    const place = (): string => block.subarray(2, 10).join();
     switch (operation) {
       case 0x5e:
         return { status: 0, data: second === 0 ? this.#describeKeys() : this.#describeHolder() };
@@ -50,10 +67,11 @@ export class FakeLun {
         // 4096 blocks of 4096 bytes.
         return { status: 0, data: Buffer.from(`${'0000000000000fff00001000'}${'00'.repeat(20)}`, 'hex') };
       case 0x88:
-        return { status: 0, data: this.#blocks.get(place) ?? new Uint8Array(4096) };
+        return { status: 0, data: this.#blocks.get(place()) ?? new Uint8Array(4096) };
       case 0x8a:
         if (!this.takesWrite(path)) return { status: 0x18, data: nothing };
-        this.#blocks.set(place, dataOut);
+        if (this.isFull && !(this.overwritesInPlace && this.#blocks.has(place()))) return check(7, 0x27, 7);
+        this.#blocks.set(place(), dataOut);
         return { status: 0, data: nothing };
       default:
         return check(5, 0x20);
@@ -66,7 +84,9 @@ export class FakeLun {
     if (action === 0 || action === 6) {
       if (action === 0 && (this.keys.get(path) ?? nobody) !== key) return { status: 0x18, data: nothing };
       if (other !== nobody && !this.keys.has(path) && this.keys.size >= this.room) return check(5, 0x55, 4);
-      this.#keeps = (parameters[20] ?? 0) % 2 === 1;
+      const keeps = (parameters[20] ?? 0) % 2 === 1;
+      if (keeps && !this.hasAptpl) return check(5, 0x26);
+      this.#keeps = keeps;
       if (other !== nobody) this.keys.set(path, other);
       else {
         this.keys.delete(path);
@@ -78,7 +98,11 @@ export class FakeLun {
     if (!this.keys.has(path)) return { status: 0x18, data: nothing };
     if (action === 1) this.#holder ??= path;
     else {
-      for (const [name, each] of this.keys) if (each === other) this.keys.delete(name);
+      for (const [name, each] of this.keys) {
+        if (each !== other) continue;
+        this.keys.delete(name);
+        if (action === 5) this.#aborts.set(name, (this.#aborts.get(name) ?? 0) + 1);
+      }
       // The path that preempts the holder becomes the holder.
       if (this.#holder !== undefined && !this.keys.has(this.#holder)) this.#holder = path;
     }

@@ -8,11 +8,11 @@ interface Timer {
   fire: (() => void) | undefined;
 }
 
-const nextTurn = setImmediate;
-
 export class Clock {
   /** Milliseconds since the start. */
   now = 0;
+  /** Milliseconds by which the time of day has stepped. */
+  step = 0;
   #timers: Timer[] = [];
   #order = 0;
 
@@ -41,7 +41,8 @@ export class Clock {
   async run(milliseconds: number): Promise<void> {
     const end = this.now + milliseconds;
     for (;;) {
-      await new Promise((resolve) => nextTurn(resolve));
+      // From a promise's continuation, Node reaches the next tick after all other continuations.
+      await new Promise((resolve) => process.nextTick(resolve));
       const next = this.#timers.at(-1);
       if (next === undefined || next.at > end) break;
       this.#timers.pop();
@@ -51,8 +52,10 @@ export class Clock {
     this.now = end;
   }
 
-  /** Cancels all timers. */
+  /** Cancels all timers, and begins again at 0. */
   clear(): void {
+    this.now = 0;
+    this.step = 0;
     this.#timers = [];
   }
 }
@@ -60,6 +63,7 @@ export class Clock {
 /** Replaces the time of this process. Modules that are loaded afterwards use the clock. */
 export function liveBy(clock: Clock): void {
   performance.now = () => clock.now;
+  Date.now = () => Date.UTC(2026, 0) + clock.now + clock.step;
   const set = (fire: () => void, milliseconds = 0) => clock.after(milliseconds, fire);
   globalThis.setTimeout = set as unknown as typeof setTimeout;
   globalThis.clearTimeout = ((cancel?: () => void) => cancel?.()) as unknown as typeof clearTimeout;

@@ -4,9 +4,8 @@ import type { Group, GroupEvent, GroupMember } from '../../../cluster/group/inde
 import { PluginError } from '../../../src/smapi/errors.ts';
 import type { Clock } from './clock.ts';
 
-/** Milliseconds until a host counts as lost, and until a message arrives. */
+/** Milliseconds until a host counts as lost. */
 export const tokenTimeout = 1_500;
-const latency = 2;
 
 interface Node {
   readonly id: number;
@@ -23,6 +22,10 @@ interface Node {
 }
 
 export class Corosync {
+  /** Milliseconds until a message arrives. */
+  latency = 2;
+  /** When the last message arrives. Later ones cannot overtake it. */
+  #lastArrival = 0;
   readonly #clock: Clock;
   readonly #nodes: readonly Node[];
   #rings = 0;
@@ -93,7 +96,8 @@ export class Corosync {
       events,
       send: async (text) => {
         if (!node.isUp || node.monitor !== events) throw gone();
-        this.#clock.after(latency, () => {
+        this.#lastArrival = Math.max(this.#lastArrival, this.#clock.now + this.latency);
+        this.#clock.after(this.#lastArrival - this.#clock.now, () => {
           // A host that was frozen still has the old membership, and receives only its own messages.
           for (const other of this.#hearing(node)) other.monitor?.push({ kind: 'message', from: self, text });
         });

@@ -1,10 +1,12 @@
 /** Random faults of a simulated pool. */
-import type { Random } from '../../support/random.ts';
 import { tokenTimeout } from './corosync.ts';
+import { storageTimeout } from './host.ts';
 import type { Pool } from './pool.ts';
 
 /** Seconds in which faults begin. */
 const period = 60;
+/** Upper limits for the seconds that a fault lasts. */
+const durations = [15, 15, 15, 15, 15, 100, 100, 300];
 /** Milliseconds; long enough for high availability to call a host dead. */
 const longOutage = 90_000;
 
@@ -80,10 +82,10 @@ const kinds = {
     if (path === undefined || path.state !== 'well') return undefined;
     path.state = 'silent';
     noteLostPath(pool);
-    const isWriting = host.uses(lun);
+    const guest = host.uses(lun) ? host.guests.get(lun.id) : undefined;
     return () => {
       path.state = 'well';
-      if (isWriting && host.isAlive && host.paths.get(lun.id)?.includes(path)) host.writeLate(lun, path);
+      guest?.writeLate(path);
     };
   },
   'a port loses the LUN': (pool, event) => {
@@ -103,7 +105,7 @@ const kinds = {
     return () => {
       for (const path of pool.hosts.flatMap(({ paths }) => [...paths.values()].flat()))
         path.noteRestart(began);
-      pool.forget();
+      pool.forget(began);
       for (const { lun, weather } of pool.luns) {
         lun.losePower();
         weather.isSilent = false;
@@ -122,15 +124,71 @@ const kinds = {
       weather.isRough = false;
     };
   },
-  'a monitor restarts': (pool, event) => {
+  'a LUN is slow': (pool, event) => {
+    const { weather } = lunOf(pool, event);
+    // Linux waits for a command for longer than the monitor does.
+    weather.slowness = event.path === 0 ? 2_000 : 12_000;
+    pool.hasStorageFault ||= event.path !== 0;
+    return () => {
+      weather.slowness = 0;
+    };
+  },
+  'the pool of a thin array is full': (pool) => {
+    for (const { lun } of pool.luns) lun.isFull = true;
+    return () => {
+      for (const { lun } of pool.luns) lun.isFull = false;
+    };
+  },
+  'a LUN has room for only some paths of a host that restarts': (pool, event) => {
+    const { lun } = lunOf(pool, event);
+    lun.room = Math.min(lun.room, Math.max(lun.keys.size - 1, 1));
     const host = hostOf(pool, event);
-    if (!host.isAlive || host.isFrozen) return undefined;
-    // The new monitor cannot distinguish a fence from an array that has forgotten its registrations.
-    if (pool.hasForgotten || pool.luns.some(({ weather }) => weather.isSilent)) host.mayLose = true;
-    host.startMonitor();
+    host.hasPower = false;
+    host.end(1_000 + tokenTimeout * 4);
+    return () => {
+      lun.room = Number.POSITIVE_INFINITY;
+    };
+  },
+  'messages are late': ({ corosync }, event) => {
+    const { latency } = corosync;
+    corosync.latency = event.path === 0 ? 100 : tokenTimeout / 2;
+    return () => {
+      corosync.latency = Math.min(latency, corosync.latency);
+    };
+  },
+  'the time of day steps': ({ clock }, event) => {
+    clock.step += (event.path === 0 ? -1 : 1) * 3_600_000;
     return undefined;
   },
+  'dlm_controld dies': (pool, event) => {
+    const host = hostOf(pool, event);
+    if (!host.isAlive || !host.hasJoined) return undefined;
+    host.hasDlm = false;
+    host.hasPower = false;
+    host.mayLose = true;
+    return undefined;
+  },
+  'a monitor restarts': restartMonitor,
 } satisfies Readonly<Record<string, Happening>>;
+
+/** The faults of a pool that is upgraded. The released monitor needs an array without faults. */
+const duringUpgrade = [
+  'a host freezes',
+  'a host loses power',
+  'a host loses the network',
+  'all hosts lose the network',
+  'messages are late',
+] as const;
+
+/** Starts the current monitor. */
+function restartMonitor(pool: Pool, event: Event): undefined {
+  const host = hostOf(pool, event);
+  if (!host.isAlive || host.isFrozen) return;
+  // The new monitor cannot distinguish a fence from an array that has forgotten its registrations.
+  if (pool.hasForgotten || pool.luns.some(({ weather }) => weather.isSilent)) host.mayLose = true;
+  host.isUpgraded = true;
+  host.startMonitor();
+}
 
 function endAll(ends: readonly (() => void)[]): () => void {
   return () => {
@@ -156,7 +214,14 @@ function cutStorage(pool: Pool, event: Event): () => void {
   const paths = [...host.paths.values()].flat().filter(({ state }) => state === 'well');
   for (const path of paths) path.state = 'silent';
   noteLostPath(pool);
+  const { life } = host;
+  const isCalm = (): boolean => pool.events === 1 && host.hasJoined;
+  const cancel = pool.clock.after(storageTimeout + 30_000, () => {
+    if (host.life === life && host.isAlive && isCalm() && event.kind === 'a host loses the storage')
+      pool.fault(`host${host.id} keeps its locks without the storage`);
+  });
   return () => {
+    cancel();
     for (const path of paths) path.state = 'well';
   };
 }
@@ -166,22 +231,26 @@ function noteLostPath(pool: Pool): void {
   pool.hasStorageFault ||= byLun.some((paths) => paths.every(({ state }) => state !== 'well'));
 }
 
-export function chooseEvents(random: Random): readonly Event[] {
-  const names = Object.keys(kinds) as (keyof typeof kinds)[];
-  return Array.from({ length: 1 + random.below(4) }, () => ({
+export function chooseEvents({ random, isUpgrading, hosts }: Pool): readonly Event[] {
+  const choose = (names: readonly Event['kind'][]): Event => ({
     at: random.below(period * 10) / 10,
-    lasts: 1 + random.below(random.below(3) === 0 ? 100 : 15),
+    lasts: 1 + random.below(random.pick(durations) ?? 0),
     kind: random.pick(names) ?? 'a host loses power',
     host: random.below(60),
     lun: random.below(6),
     path: random.below(2),
-  })).sort((one, other) => one.at - other.at);
+  });
+  const names = isUpgrading ? duringUpgrade : (Object.keys(kinds) as Event['kind'][]);
+  const faults = Array.from({ length: 1 + random.below(4) }, () => choose(names));
+  const upgrades = isUpgrading ? hosts.map((_, host) => ({ ...choose(['a monitor restarts']), host })) : [];
+  return [...faults, ...upgrades].sort((one, other) => one.at - other.at);
 }
 
 export function plan(pool: Pool, event: Event): void {
   pool.clock.after(event.at * 1000, () => {
     const { kind, lasts } = event;
     pool.tell(`${kind} (${hostOf(pool, event).life}, ${lunOf(pool, event).id}) for ${lasts} s`);
+    pool.events += 1;
     const happen: Happening = kinds[kind];
     const end = happen(pool, event);
     if (end === undefined) return;

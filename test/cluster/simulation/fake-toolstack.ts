@@ -6,7 +6,8 @@ import type { HaState } from '../../../cluster/ha/state.ts';
 import type { Monitor } from '../../../cluster/monitor/monitor.ts';
 import { type LivesetHost, parseLiveset, uuidOf } from '../../ha/liveset.ts';
 import type { SimulatedHost } from './host.ts';
-import type { Pool, SimulatedLun } from './pool.ts';
+import type { Pool } from './pool.ts';
+import type { SimulatedLun } from './storage.ts';
 
 /** Milliseconds: xapi's timeout T, and the pause between two queries, and between two feedings of the watchdog. */
 const haTimeout = 15_000;
@@ -42,6 +43,12 @@ export class FakeToolstack {
     return this.#liveset.some(({ id, liveness }) => id === host && liveness);
   }
 
+  /** Whether another host has started again and joined while this one was fenced. */
+  #hasMissedStart(host: number): boolean {
+    const other = this.#pool.hosts[host - 1];
+    return this.#pool.isFenced(this.#host.life) && other !== undefined && !other.life.endsWith('.1');
+  }
+
   /** Connects a new monitor. */
   connect(monitor: Monitor, reset: (why: string) => void, signal: AbortSignal): void {
     const [pool, host] = [this.#pool, this.#host];
@@ -67,7 +74,7 @@ export class FakeToolstack {
       reset: (why) => host.isFrozen || reset(why),
     });
     this.#ha = ha;
-    ha.follow(signal).catch((error: Error) => pool.fault(`HA of host${host.id} ended: ${error.stack}`));
+    ha.follow(signal).catch((error: Error) => pool.fault(`HA of host${host.id} ended: ${error}`));
     void (async () => {
       for (; !signal.aborted; await pool.clock.sleep(pause)) {
         if (host.isFrozen) continue;
@@ -105,8 +112,10 @@ export class FakeToolstack {
     if (life === '1.1') while ((await call('ha_set_pool_state init')).code !== 0) await clock.sleep(pause);
     while ((await call('ha_start_daemon')).code !== 0) await clock.sleep(pause);
     this.runsVms = true;
-    for (; !this.isDisabled; await clock.sleep(pause)) {
-      this.#judge(parseLiveset((await call('ha_query_liveset')).text, this.#host.id));
+    for (let known = ''; !this.isDisabled; await clock.sleep(pause)) {
+      const { text } = await call('ha_query_liveset');
+      this.#judge(text === known ? this.#liveset : parseLiveset(text, this.#host.id));
+      known = text;
       if (this.#liveset.some(({ master }) => master) || (await call('ha_propose_master')).text !== 'TRUE')
         continue;
       if (this.#pool.hosts.some(({ toolstack }) => toolstack?.isCoordinator))
@@ -122,8 +131,8 @@ export class FakeToolstack {
     for (const { id, liveness } of liveset) {
       const runsVms = this.#pool.hosts[id - 1]?.toolstack?.runsVms === true;
       // A host that is cut off does not hear that another host has returned. It is fenced then, and cannot act.
-      if (!liveness && runsVms && (this.#callsLive(id) || !this.#host.mayLose))
-        throw new Error(`it calls host${id} dead, which runs VMs`);
+      const isStale = this.#host.mayLose && (!this.#callsLive(id) || this.#hasMissedStart(id));
+      if (!liveness && runsVms && !isStale) throw new Error(`it calls host${id} dead, which runs VMs`);
     }
     this.#liveset = liveset;
   }

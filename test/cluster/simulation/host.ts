@@ -1,14 +1,16 @@
-/** A simulated host with the real monitor and a guest that writes to each LUN. */
+/** A simulated host with the real monitor. */
 import { addAbortListener } from 'node:events';
 import { Monitor } from '../../../cluster/monitor/monitor.ts';
 import type { Key } from '../../../cluster/reservations/index.ts';
 import { FakeToolstack } from './fake-toolstack.ts';
-import { clusterName, type Pool, type SimulatedLun } from './pool.ts';
-import { SimulatedPath } from './storage.ts';
+import { Guest } from './guest.ts';
+import { clusterName, type Pool } from './pool.ts';
+import { startReleasedMonitor } from './released-monitor.ts';
+import { type SimulatedLun, SimulatedPath } from './storage.ts';
 
 /** Milliseconds. */
 const bootTime = 30_000;
-const attachPause = 5_000;
+export const storageTimeout = 120_000;
 
 export class SimulatedHost {
   readonly id: number;
@@ -22,19 +24,24 @@ export class SimulatedHost {
   hasJoined = false;
   /** Whether a fault justifies a reset of this host, or the loss of its SRs. */
   mayLose = false;
+  /** Whether it was frozen since its start. */
+  hasSlept = false;
+  lostQuorumAt = Number.NEGATIVE_INFINITY;
+  hasDlm = true;
+  /** Whether it has the current monitor. Otherwise it has the released one. */
+  isUpgraded: boolean;
   #thaw: PromiseWithResolvers<void> | undefined;
-  #hasSlept = false;
   #monitor: Monitor | undefined;
   #monitorStartedAt = Number.NEGATIVE_INFINITY;
   #ending = new AbortController();
   readonly paths = new Map<string, readonly SimulatedPath[]>();
-  readonly #held = new Set<string>();
+  readonly guests = new Map<string, Guest>();
   readonly #guarded = new Map<string, Key>();
-  readonly #attached = new Set<string>();
 
   constructor(pool: Pool, id: number) {
     this.#pool = pool;
     this.id = id;
+    this.isUpgraded = !pool.isUpgrading;
     this.toolstack = pool.hasHa ? new FakeToolstack(pool, this) : undefined;
   }
 
@@ -56,12 +63,13 @@ export class SimulatedHost {
   get lack(): string | undefined {
     if (!this.isAlive) return 'is off';
     if (this.#pool.stalled.includes(this)) return 'waits for a decision about its locks';
+    if (!this.hasDlm) return 'has locks without a dlm_controld';
     const states = this.#monitor?.luns.list ?? [];
-    for (const { id } of this.#pool.luns) {
+    for (const [id, { isAttached, isSuspended }] of this.guests) {
       const state = states.find(({ scsiId }) => scsiId === id);
-      if (!this.#attached.has(id)) return `has not attached ${id}`;
+      if (!isAttached) return `has not attached ${id}`;
       if (state?.state !== 'well') return `says that ${id} is ${state?.state} (${state?.why})`;
-      if (this.#held.has(id)) return `holds the writes to ${id}`;
+      if (isSuspended) return `holds the writes to ${id}`;
     }
     return this.toolstack?.lack;
   }
@@ -73,19 +81,21 @@ export class SimulatedHost {
     this.mayLose = false;
     this.hasPower = true;
     this.#thaw = undefined;
-    this.#hasSlept = false;
-    for (const each of [this.#held, this.#guarded, this.#attached, this.paths]) each.clear();
+    this.hasSlept = false;
+    this.hasDlm = true;
+    this.#guarded.clear();
     for (const each of this.#pool.luns) {
       // New sessions have no registrations. The array keeps those of the old sessions.
       const names = ['a', 'b'].map((port) => `host${this.life} ${port} ${each.id}`);
       const make = (name: string) =>
-        new SimulatedPath({ ...each, ...this.#pool }, name, each.joinsPaths ? (names[0] ?? name) : name);
+        new SimulatedPath(this.#pool, each, name, each.joinsPaths ? (names[0] ?? name) : name);
       this.paths.set(each.id, names.map(make));
+      this.guests.set(each.id, new Guest(this.#pool, this, each));
     }
     this.#pool.corosync.start(this.id);
     this.startMonitor();
     this.toolstack?.boot();
-    for (const each of this.#pool.luns) void this.#useLun(each, this.life);
+    for (const guest of this.guests.values()) void guest.run();
   }
 
   /** Starts or restarts the monitor. */
@@ -94,7 +104,9 @@ export class SimulatedHost {
     this.#ending = new AbortController();
     const { signal } = this.#ending;
     const kernel = this.#kernel(signal);
-    const monitor = new Monitor(kernel);
+    const monitor = this.isUpgraded
+      ? new Monitor(kernel)
+      : startReleasedMonitor(kernel, this.#pool.keyOf(this.id));
     this.toolstack?.connect(monitor, kernel.reset, signal);
     this.#monitor = monitor;
     this.#monitorStartedAt = this.#pool.clock.now;
@@ -103,7 +115,7 @@ export class SimulatedHost {
       monitor.luns.watch(signal),
       monitor.stalemate.watch(signal),
     ])
-      follow.catch((error: Error) => this.#pool.fault(`the monitor of host${this.id} ended: ${error.stack}`));
+      follow.catch((error: Error) => this.#pool.fault(`the monitor of host${this.id} ended: ${error}`));
   }
 
   reset(why: string): void {
@@ -117,7 +129,7 @@ export class SimulatedHost {
     // Three or more hosts are all reset if the array has forgotten its registrations while they were separated.
     if (
       (pool.isPair || !pool.hasForgotten) &&
-      !(pool.hasHa && (pool.hasStorageFault || this.#hasSlept)) &&
+      !(pool.hasHa && (pool.hasStorageFault || this.hasSlept)) &&
       pool.hosts.every(({ isAlive, hasPower }) => !isAlive && hasPower)
     )
       pool.fault('all hosts are off');
@@ -134,7 +146,7 @@ export class SimulatedHost {
   }
 
   freeze(): void {
-    this.#hasSlept = true;
+    this.hasSlept = true;
     this.#thaw ??= Promise.withResolvers();
     this.#pool.corosync.freeze(this.id, true);
   }
@@ -143,6 +155,12 @@ export class SimulatedHost {
     this.#pool.corosync.freeze(this.id, false);
     this.#thaw?.resolve();
     this.#thaw = undefined;
+  }
+
+  /** Calls a function now, or when this host continues after a freeze. */
+  whenAwake(work: () => void): void {
+    if (this.#thaw === undefined) work();
+    else void this.#thaw.promise.then(work);
   }
 
   /** Sends a request to the monitor, as a program of this host does. */
@@ -156,13 +174,7 @@ export class SimulatedHost {
 
   /** Whether a guest writes to a LUN. */
   uses({ id }: SimulatedLun): boolean {
-    return this.#attached.has(id);
-  }
-
-  /** Completes a write that a failed path has delayed. */
-  writeLate(lun: SimulatedLun, path: SimulatedPath): void {
-    // Such a write can count as flushed (docs/fencing.md).
-    if (this.uses(lun)) this.#write(lun, path, { isLate: true });
+    return this.guests.get(id)?.isAttached === true;
   }
 
   #kernel(signal: AbortSignal) {
@@ -172,6 +184,10 @@ export class SimulatedHost {
     const awake = async (): Promise<void> => {
       if (signal.aborted || this.life !== life) await new Promise(() => {});
       if (this.#thaw !== undefined) await this.#thaw.promise;
+    };
+    const setSuspended = async (scsiId: string, isSuspended: boolean): Promise<void> => {
+      await awake();
+      (this.guests.get(scsiId) as Guest).isSuspended = isSuspended;
     };
     const facts = async () => {
       await awake();
@@ -221,22 +237,16 @@ export class SimulatedHost {
             return answer;
           },
         })),
-      suspendWrites: async (scsiId: string) => {
-        await awake();
-        this.#held.add(scsiId);
-      },
-      resumeWrites: async (scsiId: string) => {
-        await awake();
-        this.#held.delete(scsiId);
-      },
+      suspendWrites: (scsiId: string) => setSuspended(scsiId, true),
+      resumeWrites: (scsiId: string) => setSuspended(scsiId, false),
       leavePaths: async () => {},
-      storageTimeout: 120_000,
+      storageTimeout,
       tellFenced: () => {},
       isUndecided: async () => {
         await awake();
         return pool.stalled.includes(this);
       },
-      hasLeftoverLocks: async () => false,
+      hasLeftoverLocks: async () => !this.hasDlm,
       reset: (why: string) => {
         if (!signal.aborted && this.life === life) this.reset(why);
       },
@@ -245,45 +255,5 @@ export class SimulatedHost {
       reload: async () => {},
       configuredHosts: () => pool.hosts.map(({ id }) => id),
     };
-  }
-
-  /** Attaches the SR of a LUN, and then writes to it. */
-  async #useLun(lun: SimulatedLun, life: string): Promise<void> {
-    const { clock, random } = this.#pool;
-    const isOver = (): boolean => !this.isAlive || this.life !== life;
-    while (!this.#attached.has(lun.id)) {
-      await clock.sleep(attachPause);
-      if (isOver()) return;
-      if (this.#pool.corosync.waitsForAll(this.id)) continue;
-      await this.run((monitor) => monitor.luns.guard(lun.id)).then(
-        () => this.#attached.add(lun.id),
-        () => {},
-      );
-    }
-    if (isOver()) return;
-    this.hasJoined = true;
-    for (;;) {
-      await clock.sleep(300 + random.below(600));
-      if (this.#thaw !== undefined) await this.#thaw.promise;
-      if (isOver() || !this.#attached.has(lun.id)) return;
-      const path = random.pick((this.paths.get(lun.id) ?? []).filter((each) => each.isUsed));
-      if (path !== undefined && !this.#held.has(lun.id)) this.#write(lun, path);
-    }
-  }
-
-  #write({ id, lun, replayed }: SimulatedLun, path: SimulatedPath, { isLate = false } = {}): void {
-    if (lun.takesWrite(path.registration)) {
-      if (replayed.has(this.life) && !this.#pool.isOpen)
-        this.#pool.fault(`host${this.id} writes to ${id} after its journal was replayed`);
-      return;
-    }
-    this.#attached.delete(id);
-    this.#pool.tell(`host${this.id} has no registration on ${id} and loses its SR`);
-    // Linux before 5.3 reports a successful flush to the guest. A host that was frozen does not know yet that it was fenced.
-    const seen = this.#pool.corosync.seenBy(this.id);
-    if (!isLate && !this.#hasSlept && (seen.length < 2 || !this.#pool.isQuorate(seen)))
-      this.#pool.fault(`a flush of a guest on host${this.id} to ${id} is lost`);
-    if (!this.mayLose) this.#pool.fault(`host${this.id} was healthy and loses ${id}`);
-    this.mayLose = true;
   }
 }

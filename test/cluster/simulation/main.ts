@@ -1,13 +1,24 @@
 /**
- * `node main.ts [--seed N] [--pools N] [--seconds N]` simulates pools with random faults (test/README.md). Each pool has a seed of its
- * own. For the first 5 pools that fail, it prints the fewest faults that cause the failure. `--seed N --pools 1` repeats a pool.
+ * `node main.ts [--seed N] [--pools N] [--seconds N] [--without RULE]` simulates pools with random faults (test/README.md). Each pool has a
+ * seed of its own. For the first 5 pools that fail, it prints the fewest faults that cause the failure. `--seed N --pools 1` repeats a pool.
+ * `--without` removes one of the rules in rules.ts, and stops at the first failure.
  *
  * The last line is `N pools, N failed`.
  */
 import { parseArgs } from 'node:util';
 import { Random } from '../../support/random.ts';
 import { Clock, liveBy } from './clock.ts';
+import { removeRule } from './rules.ts';
 
+const { values } = parseArgs({
+  options: {
+    seed: { type: 'string', default: '1' },
+    pools: { type: 'string', default: 'Infinity' },
+    seconds: { type: 'string', default: 'Infinity' },
+    without: { type: 'string' },
+  },
+});
+if (values.without !== undefined) removeRule(values.without);
 const began = process.hrtime.bigint();
 const clock = new Clock();
 liveBy(clock);
@@ -15,14 +26,9 @@ const { posix } = await import('../../../src/posix/index.ts');
 const { chooseEvents, plan } = await import('./events.ts');
 const { Pool } = await import('./pool.ts');
 type Events = ReturnType<typeof chooseEvents>;
+// The stack traces of expected errors would take much of the time.
+Error.stackTraceLimit = 0;
 
-const { values } = parseArgs({
-  options: {
-    seed: { type: 'string', default: '1' },
-    pools: { type: 'string', default: 'Infinity' },
-    seconds: { type: 'string', default: 'Infinity' },
-  },
-});
 /** Milliseconds for the first attach, and for the recovery after the last fault. */
 const beginning = 20_000;
 const aftermath = 900_000;
@@ -32,10 +38,8 @@ posix().syslog = (_priority, text) => pool.tell(`  ${text}`);
 
 async function live(seed: number, events?: Events): Promise<InstanceType<typeof Pool>> {
   clock.clear();
-  clock.now = 0;
-  const random = new Random(seed);
-  pool = new Pool(clock, random);
-  const chosen = chooseEvents(random);
+  pool = new Pool(clock, new Random(seed));
+  const chosen = chooseEvents(pool);
   const happening = events ?? chosen;
   for (const host of pool.hosts) host.start();
   await clock.run(beginning);
@@ -44,7 +48,7 @@ async function live(seed: number, events?: Events): Promise<InstanceType<typeof 
   await clock.run(last * 1000);
   for (
     let waited = 0;
-    waited < aftermath && pool.hosts.some(({ lack }) => lack !== undefined);
+    waited < aftermath && pool.faults.length === 0 && pool.hosts.some(({ lack }) => lack !== undefined);
     waited += 5_000
   )
     await clock.run(5_000);
@@ -54,9 +58,7 @@ async function live(seed: number, events?: Events): Promise<InstanceType<typeof 
 
 /** Finds the fewest faults that cause the failure of a pool. */
 async function shorten(seed: number): Promise<Events> {
-  const random = new Random(seed);
-  new Pool(clock, random);
-  let events = chooseEvents(random);
+  let events = chooseEvents(new Pool(clock, new Random(seed)));
   for (const event of events) {
     const fewer = events.filter((each) => each !== event);
     if ((await live(seed, fewer)).faults.length > 0) events = fewer;
@@ -64,15 +66,21 @@ async function shorten(seed: number): Promise<Events> {
   return events;
 }
 
-const end = began + BigInt(Math.round(Math.min(Number(values.seconds), 1e9) * 1e9));
-let [pools, failed] = [0, 0];
-for (; pools < Number(values.pools) && process.hrtime.bigint() < end; pools += 1) {
+const elapsed = (): number => Number(process.hrtime.bigint() - began) / 1e9;
+let [pools, failed, hostTime] = [0, 0, 0];
+while (pools < Number(values.pools) && elapsed() < Number(values.seconds)) {
   const seed = Number(values.seed) + pools;
-  if ((await live(seed)).faults.length === 0) continue;
+  const { faults, hosts } = await live(seed);
+  pools += 1;
+  hostTime += hosts.length * clock.now;
+  if (faults.length === 0) continue;
   failed += 1;
+  process.stdout.write(`seed ${seed}: ${faults[0]}\n`);
+  if (values.without !== undefined) break;
   if (failed > 5) continue;
   const { story } = await live(seed, await shorten(seed));
-  process.stdout.write(`seed ${seed}\n${story.map((line) => `${line}\n`).join('')}\n`);
+  process.stdout.write(`${story.map((line) => `${line}\n`).join('')}\n`);
 }
+process.stderr.write(`${(hostTime / 3_600_000).toFixed(1)} hours of hosts in ${elapsed().toFixed(0)} s\n`);
 process.stdout.write(`${pools} pools, ${failed} failed\n`);
 process.exit(failed === 0 ? 0 : 1);

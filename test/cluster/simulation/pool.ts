@@ -2,28 +2,18 @@
 import type { Key } from '../../../cluster/reservations/index.ts';
 import { keyOf } from '../../../cluster/reservations/keys.ts';
 import type { Random } from '../../support/random.ts';
-import { FakeLun } from '../fake-lun.ts';
 import type { Clock } from './clock.ts';
 import { Corosync } from './corosync.ts';
 import { SimulatedHost } from './host.ts';
-import type { Weather } from './storage.ts';
+import { makeLun, type SimulatedLun } from './storage.ts';
 
 export const clusterName = 'pool';
+const recentLines = 6;
 /** Milliseconds. */
 const replayTime = 50;
 const refencePause = 1_000;
 const agentStart = 3_000;
 const openTime = 4_000;
-
-export interface SimulatedLun {
-  readonly id: string;
-  readonly lun: FakeLun;
-  readonly weather: Weather;
-  /** The hosts whose journals were replayed, by {@link SimulatedHost.life}. */
-  readonly replayed: Set<string>;
-  /** Whether the array has one registration for both paths of a host. */
-  readonly joinsPaths: boolean;
-}
 
 export class Pool {
   readonly clock: Clock;
@@ -33,8 +23,12 @@ export class Pool {
   readonly corosync: Corosync;
   /** Whether high availability is on. */
   readonly hasHa: boolean;
+  /** Whether its hosts begin with the released monitor. */
+  readonly isUpgrading: boolean;
   /** Whether a fault has kept a host from all paths to a LUN, or a LUN has forgotten a host. */
   hasStorageFault = false;
+  /** How many faults have begun. */
+  events = 0;
   /** The failures of this pool. */
   readonly faults: string[] = [];
   readonly story: string[] = [];
@@ -52,14 +46,11 @@ export class Pool {
     this.clock = clock;
     this.random = random;
     const hosts = 2 + random.below(4);
-    this.luns = Array.from({ length: 1 + random.below(3) }, (_, index) => ({
-      id: `lun${index + 1}`,
-      lun: new FakeLun(),
-      weather: { isSilent: false, isRough: false },
-      replayed: new Set(),
-      joinsPaths: random.below(4) === 0,
-    }));
-    this.hasHa = random.below(2) === 0;
+    this.isUpgrading = random.below(8) === 0;
+    this.luns = Array.from({ length: 1 + random.below(3) }, (_, index) =>
+      makeLun(`lun${index + 1}`, random, this.isUpgrading),
+    );
+    this.hasHa = random.below(2) === 0 && !this.isUpgrading;
     this.corosync = new Corosync(clock, hosts, () => this.#fenceTheLost());
     this.hosts = Array.from({ length: hosts }, (_, index) => new SimulatedHost(this, index + 1));
   }
@@ -68,21 +59,39 @@ export class Pool {
     return this.hosts.length === 2;
   }
 
-  /** Notes that an array has forgotten its registrations. Hosts without quorum or with a new monitor may then be reset. */
-  forget(): void {
+  /**
+   * Notes that an array has forgotten its registrations. Hosts without quorum or with a new monitor may then be reset.
+   *
+   * @param since when the array last answered.
+   */
+  forget(since = this.clock.now): void {
     this.hasForgotten = true;
     this.hasStorageFault = true;
     this.#forgotAt = this.clock.now;
     for (const host of this.hosts)
-      if (!this.isQuorate(this.corosync.seenBy(host.id)) || host.hasNewMonitor) host.mayLose = true;
+      host.mayLose ||=
+        !this.isQuorate(this.corosync.seenBy(host.id)) || host.lostQuorumAt >= since || host.hasNewMonitor;
+  }
+
+  isFenced(life: string): boolean {
+    return this.#fenced.has(life);
+  }
+
+  /** Replays the journals of all fenced hosts on a LUN, if another host has its SR. */
+  replay(lun: SimulatedLun): void {
+    if (!this.hosts.some((host) => host.isAlive && host.uses(lun) && !this.isFenced(host.life))) return;
+    for (const life of this.#fenced) lun.replayed.add(life);
   }
 
   /** Whether hosts without registration can write, because the others have not registered again yet (docs/fencing.md). */
-  get isOpen(): boolean {
-    return (this.hasForgotten && !this.#hasQuorum) || this.clock.now - this.#forgotAt < openTime;
+  isOpen({ weather }: SimulatedLun): boolean {
+    const isDelayed = !this.#hasQuorum || weather.slowness > 0;
+    return (this.hasForgotten && isDelayed) || this.clock.now - this.#forgotAt < openTime;
   }
 
+  /** Adds a line to the story, unless it repeats a recent one. The story ends with the first failure. */
   tell(text: string): void {
+    if (this.faults.length > 0 || this.story.slice(-recentLines).some((line) => line.endsWith(text))) return;
     this.story.push(`${(this.clock.now / 1000).toFixed(3).padStart(9)}  ${text}`);
   }
 
@@ -120,7 +129,10 @@ export class Pool {
     const quorate = views.filter(({ seen }) => this.isQuorate(seen));
     if (this.hasForgotten && !this.#hasQuorum && quorate.length > 0) this.#forgotAt = this.clock.now;
     this.#hasQuorum = quorate.length > 0;
-    if (this.hasForgotten) for (const { host, seen } of views) host.mayLose ||= !this.isQuorate(seen);
+    for (const { host } of views.filter((view) => !quorate.includes(view))) {
+      host.lostQuorumAt = this.clock.now;
+      host.mayLose ||= this.hasForgotten;
+    }
     if (quorate.length === 0 && alive.length > 1) {
       this.undecided = new Set(alive.map(({ life }) => life));
       for (const host of alive) host.mayLose = true;
@@ -157,7 +169,7 @@ export class Pool {
         this.#fenced.add(life);
         this.tell(`host${by.id} has fenced host${lost.id} and replays its journals`);
         await this.clock.sleep(replayTime);
-        for (const { replayed } of this.luns) replayed.add(life);
+        for (const lun of this.luns) this.replay(lun);
       } catch (error) {
         this.tell(`host${by.id} cannot fence host${lost.id}: ${(error as Error).message}`);
         await this.clock.sleep(refencePause);

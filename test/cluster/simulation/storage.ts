@@ -1,7 +1,7 @@
-/** Simulated paths to fake LUNs. */
+/** Simulated LUNs with the habits of real arrays, and the paths to them. */
 import type { LunPath, ScsiAnswer } from '../../../cluster/reservations/index.ts';
 import type { Random } from '../../support/random.ts';
-import { check, type FakeLun, FakePath } from '../fake-lun.ts';
+import { check, FakeLun, FakePath } from '../fake-lun.ts';
 import type { Clock } from './clock.ts';
 
 /** The timeout of a command, in milliseconds. */
@@ -15,6 +15,28 @@ export interface Weather {
   isSilent: boolean;
   /** It aborts one of three commands. */
   isRough: boolean;
+  /** The longest time for which it queues a command, in milliseconds. */
+  slowness: number;
+}
+
+export interface SimulatedLun {
+  readonly id: string;
+  readonly lun: FakeLun;
+  readonly weather: Weather;
+  /** The hosts whose journals were replayed, by {@link SimulatedHost.life}. */
+  readonly replayed: Set<string>;
+  /** Whether the array has one registration for both paths of a host. */
+  readonly joinsPaths: boolean;
+}
+
+/** @param isPolite whether the LUN has none of the habits. */
+export function makeLun(id: string, random: Random, isPolite: boolean): SimulatedLun {
+  const hasHabit = (): boolean => random.below(4) === 0 && !isPolite;
+  const lun = new FakeLun();
+  lun.hasAptpl = !hasHabit();
+  lun.overwritesInPlace = !hasHabit();
+  const weather = { isSilent: false, isRough: false, slowness: 0 };
+  return { id, lun, weather, replayed: new Set(), joinsPaths: hasHabit() };
 }
 
 export class SimulatedPath implements LunPath {
@@ -23,27 +45,25 @@ export class SimulatedPath implements LunPath {
   readonly #path: FakePath;
   readonly #clock: Clock;
   readonly #random: Random;
-  readonly #weather: Weather;
+  readonly #lun: SimulatedLun;
   #state: 'well' | 'silent' | 'none' = 'well';
   #hangs = false;
+  /** Until when the LUN works on a command that has timed out. */
+  #isBusyUntil = 0;
   #isWellSince = Number.NEGATIVE_INFINITY;
 
   constructor(
-    parts: {
-      readonly clock: Clock;
-      readonly random: Random;
-      readonly weather: Weather;
-      readonly lun: FakeLun;
-    },
+    { clock, random }: { readonly clock: Clock; readonly random: Random },
+    lun: SimulatedLun,
     name: string,
     registration: string,
   ) {
     this.name = name;
     this.registration = registration;
-    this.#path = new FakePath(name, parts.lun, registration);
-    this.#clock = parts.clock;
-    this.#random = parts.random;
-    this.#weather = parts.weather;
+    this.#path = new FakePath(name, lun.lun, registration);
+    this.#clock = clock;
+    this.#random = random;
+    this.#lun = lun;
   }
 
   get isInUse(): boolean {
@@ -68,25 +88,51 @@ export class SimulatedPath implements LunPath {
   /** Whether multipathd sends writes of guests to this path. */
   get isUsed(): boolean {
     const isFound = this.#clock.now - this.#isWellSince > multipathPause;
-    return this.#state === 'well' && isFound && !this.#weather.isSilent;
+    return this.#state === 'well' && isFound && !this.#lun.weather.isSilent;
+  }
+
+  get #isSilent(): boolean {
+    return this.state === 'silent' || this.#lun.weather.isSilent;
   }
 
   async command(block: Uint8Array, transfer: { readonly dataOut?: Uint8Array } = {}): Promise<ScsiAnswer> {
+    const { weather } = this.#lun;
     const end = this.#clock.now + timeout;
     await this.#clock.sleep(1 + this.#random.below(4));
-    const isSilent = (): boolean => this.state === 'silent' || this.#weather.isSilent;
     // The first command hangs. Further commands fail at once.
-    if (!isSilent()) this.#hangs = false;
-    if (this.#hangs) throw new Error(`${this.name} has not answered for long`);
-    while (isSilent()) {
+    if (!this.#isSilent) this.#hangs = false;
+    if (this.#hangs || this.#clock.now < this.#isBusyUntil)
+      throw new Error(`${this.name} has not answered for long`);
+    while (this.#isSilent) {
       if (this.#clock.now >= end) {
         this.#hangs = true;
-        throw new Error(`${this.name} does not answer within 8 s`);
+        throw this.#timeoutError();
       }
       await this.#clock.sleep(500);
     }
     if (this.state === 'none') return check(5, 0x25);
-    if (this.#weather.isRough && this.#random.below(3) === 0) return check(0x0b, 0x47);
-    return await this.#path.command(block, transfer);
+    if (weather.isRough && this.#random.below(3) === 0) return check(0x0b, 0x47);
+    if (weather.slowness === 0) return await this.#path.command(block, transfer);
+    return await this.#queue(() => this.#path.command(block, transfer), end);
+  }
+
+  /** A slow LUN carries out a command also after the host has given up on it. */
+  #queue(carryOut: () => Promise<ScsiAnswer>, end: number): Promise<ScsiAnswer> {
+    const delay = this.#random.below(this.#lun.weather.slowness);
+    const isQueued = this.#lun.lun.queue(this.registration);
+    return new Promise((resolve, reject) => {
+      if (this.#clock.now + delay > end) {
+        this.#isBusyUntil = this.#clock.now + delay;
+        this.#clock.after(end - this.#clock.now, () => reject(this.#timeoutError()));
+      }
+      this.#clock.after(delay, () => {
+        if (isQueued() && !this.#lun.weather.isSilent) void carryOut().then(resolve);
+        else resolve(check(0x0b, 0));
+      });
+    });
+  }
+
+  #timeoutError(): Error {
+    return new Error(`${this.name} does not answer within ${timeout / 1000} s`);
   }
 }
