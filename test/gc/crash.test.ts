@@ -71,7 +71,7 @@ describe.each(formats)('on trees with a root of %s', (format) => {
     return new Map(volumes.map((volume) => [volume.key, runs(volume)]));
   }
 
-  eachPoint(matrix(format), ({ fault }) => fault)(
+  eachPoint(matrix(format), ({ fault }) => fault, { hasExtent: true })(
     'the merge of a $kind killed at $fault is done by the next',
     async ({ kind, fault }, { isLong }) => {
       await makeTree(kind);

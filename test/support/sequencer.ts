@@ -7,6 +7,8 @@ const first = [
   'check/repair',
   'cluster/members',
   'locks/stress',
+  'locks/model',
+  'npm/install',
   'datapath/full-storage',
   'volume/crash',
   'check/older',
@@ -14,6 +16,7 @@ const first = [
   'gc/crash',
   'datapath/copying',
   'package/package',
+  'volume/cbt-model',
 ];
 
 export class LongestFirst extends BaseSequencer {

@@ -124,11 +124,7 @@ describe.each(formats)('on trees of %s', (format) => {
   const faults = mergeFaultPoints[format === 'raw' ? 'move' : 'replace'].filter(
     (fault) => fault !== 'merge.rebased-2',
   );
-  eachPoint(
-    faults,
-    String,
-    share,
-  )(
+  eachPoint(faults, String, { ...share, hasExtent: true })(
     'snapshots without data keep what changed when their images are merged, at %s',
     async (fault, { isLong }) => {
       const { key, snapshots } = await makeVolume(3, 5, 7);

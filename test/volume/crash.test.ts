@@ -170,7 +170,11 @@ describe.each(formats)('on trees of %s', (format) => {
     );
   });
 
-  eachPoint(matrix, ({ fault }) => fault, { index: formats.indexOf(format), of: formats.length })(
+  eachPoint(matrix, ({ fault }) => fault, {
+    index: formats.indexOf(format),
+    of: formats.length,
+    hasExtent: true,
+  })(
     '$call killed at $fault is done or undone',
     async ({ call, fault, hasTracked = false, parameters, done }, { isLong }) => {
       const tree = await makeTree(hasTracked);
