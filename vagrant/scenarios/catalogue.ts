@@ -24,6 +24,7 @@ import { twoNetworks } from './u-networks.ts';
 import { arrayFailover } from './v-array-failover.ts';
 import { manyLosses } from './w-many-losses.ts';
 import { hba } from './x-hba.ts';
+import { habits } from './y-habits.ts';
 
 export const catalogue: readonly Scenario[] = [
   probe,
@@ -50,4 +51,5 @@ export const catalogue: readonly Scenario[] = [
   arrayFailover,
   manyLosses,
   hba,
+  habits,
 ];

@@ -1,0 +1,56 @@
+import { strict as assert } from 'node:assert';
+import type { LunName } from '../lab/target.ts';
+import type { Scenario } from './scenario.ts';
+import { completeCluster, formCluster, startCluster, stopCluster } from './support/cluster.ts';
+import { eventually } from './support/eventually.ts';
+import { attachSr, detachSr } from './support/sr.ts';
+import { temporarySr } from './support/temporary-sr.ts';
+
+const lun: LunName = { target: 'pool', number: 1 };
+const reservations = `/sys/kernel/config/target/core/iblock_0/${lun.target}-${lun.number}/pr`;
+
+export const habits: Scenario = {
+  letter: 'y',
+  title: 'a clock steps, a watchdog is short, and a host detaches',
+  proves:
+    'a host attaches an SR after its clock was set, and survives a stall of its monitor; the array keeps registrations through a power loss after another host has detached',
+  hosts: 2,
+  async run(stage) {
+    const { hosts, host, step, afterwards, vagrant } = stage;
+    const [stays, leaves] = [host(1), host(2)];
+    await step('a cluster without a fencing device', () => formCluster(hosts, 'storage'));
+    afterwards(() => formCluster(hosts, 'power'));
+    await step(`${stays.name} starts its cluster in 2015, with a watchdog of 10 s`, async () => {
+      await stopCluster(stays);
+      // ipmi_watchdog has this timeout by default.
+      await stays.sh('modprobe -r i6300esb && modprobe i6300esb heartbeat=10');
+      await stays.exec(['date', '--set=2015-01-01']);
+      try {
+        await startCluster(stays);
+        await completeCluster(hosts, 120);
+      } finally {
+        await stays.exec(['date', `--set=${new Date().toISOString()}`]);
+      }
+      return 'quorate, and the clock is right again';
+    });
+    const sr = await temporarySr(stage, stays, lun, 'the SR of scenario y');
+    await attachSr(hosts, sr);
+
+    await step(`the monitor of ${stays.name} stalls for 15 s`, async () => {
+      const boot = await stays.bootId();
+      await eventually('a running watchdog', { within: 60 }, () =>
+        stays.sh('grep -qx active /sys/class/watchdog/watchdog0/state'),
+      );
+      await stays.sh('systemctl kill -s STOP gfs2-sr-pool; sleep 15; systemctl kill -s CONT gfs2-sr-pool');
+      assert.equal(await stays.bootId(), boot, `${stays.name} was reset, and was well`);
+      return `not reset; its watchdog has ${(await stays.sh('cat /sys/class/watchdog/watchdog0/timeout')).trim()} s`;
+    });
+
+    await step(`${leaves.name} detaches the SR`, async () => {
+      await detachSr([leaves], sr);
+      const { stdout } = await vagrant.machine('target').exec(['cat', `${reservations}/res_aptpl_active`]);
+      assert.equal(stdout.trim(), 'APTPL Bit Status: Activated');
+      return 'the target still keeps registrations through a power loss';
+    });
+  },
+};
