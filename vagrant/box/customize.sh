@@ -63,8 +63,16 @@ done
 for unit in \
   apt-daily.timer apt-daily-upgrade.timer dpkg-db-backup.timer e2scrub_all.timer e2scrub_reap.service \
   fstrim.timer man-db.timer systemd-timesyncd.service getty@tty1.service serial-getty@ttyS0.service \
-  systemd-binfmt.service systemd-hwdb-update.service lvm2-monitor.service; do
+  systemd-binfmt.service systemd-hwdb-update.service lvm2-monitor.service getty-static.service \
+  modprobe@drm.service modprobe@efi_pstore.service modprobe@fuse.service dev-hugepages.mount dev-mqueue.mount \
+  proc-sys-fs-binfmt_misc.automount systemd-random-seed.service systemd-update-utmp.service \
+  systemd-update-utmp-runlevel.service; do
   ln -sf /dev/null "$root/etc/systemd/system/$unit"
+done
+# systemd runs its generators at each start and at each reload.
+mkdir -p "$root/etc/systemd/system-generators"
+for generator in cryptsetup getty gpt-auto hibernate-resume integritysetup rc-local run system-update sysv veritysetup; do
+  ln -s /dev/null "$root/etc/systemd/system-generators/systemd-$generator-generator"
 done
 chroot "$root" systemctl enable -q ssh.service
 

@@ -86,8 +86,9 @@ export async function formCluster(
 /** Waits until all hosts see each other in the cluster. */
 export async function completeCluster(hosts: readonly Host[], within = 60): Promise<void> {
   await eventually('all hosts in the cluster', { within }, async () => {
-    for (const host of hosts)
-      if (!(await isComplete(host, hosts))) throw new Error(`${host.name} does not see all as members`);
+    const complete = await Promise.all(hosts.map((host) => isComplete(host, hosts)));
+    const late = hosts[complete.indexOf(false)];
+    if (late !== undefined) throw new Error(`${late.name} does not see all as members`);
   });
 }
 
