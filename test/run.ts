@@ -7,6 +7,7 @@
 import { existsSync, mkdirSync, readFileSync, rmSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { parseArgs } from 'node:util';
+import { makeScratch, removeScratch } from './support/scratch.ts';
 import { supervise } from './support/supervise.ts';
 
 interface Counts {
@@ -54,7 +55,14 @@ if (files.length === 0) {
   const minutes = values.rest ? 15 : 8;
   process.stdout.write(`On two processors this takes up to ${minutes} minutes.\n`);
 }
-const parts = [await runVitest(), ...(hasLab ? [await runLab()] : [])];
+const interrupt = new AbortController();
+for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, () => interrupt.abort());
+const supervision = { cwd: root, silence, signal: interrupt.signal };
+const parts: Counts[] = [];
+for (const run of hasLab ? [runVitest, runLab] : [runVitest]) {
+  parts.push(await run());
+  if (interrupt.signal.aborted) process.exit(130);
+}
 const [passed, failed] = [sum(({ passed }) => passed), sum(({ failed }) => failed)];
 for (const failure of parts.flatMap(({ failures }) => failures)) process.stdout.write(`failed  ${failure}\n`);
 process.stdout.write(`${passed} passed, ${failed} failed\n`);
@@ -67,15 +75,16 @@ function sum(of: (counts: Counts) => number): number {
 async function runVitest(): Promise<Counts> {
   const report = join(build, `${target}-report.json`);
   rmSync(report, { force: true });
+  const scratch = makeScratch();
   const hasPassed = await supervise(
     [
       join(root, 'node_modules/vitest/vitest.mjs'),
       ...['run', `--tagsFilter=${values.rest ? '' : '!'}long`, '--includeTaskLocation'],
       ...['--reporter=default', '--reporter=json', `--outputFile.json=${report}`, ...files],
     ],
-    root,
-    silence,
+    { ...supervision, environment: { GFS2_SR_TEST_SCRATCH: scratch } },
   );
+  await removeScratch(scratch);
   if (!existsSync(report)) return { passed: 0, failed: 1, failures: ['vitest'] };
   const { numPassedTests, numFailedTests, testResults } = JSON.parse(
     readFileSync(report, 'utf8'),
@@ -116,7 +125,7 @@ async function runLab(): Promise<Counts> {
   );
   const report = join(build, 'scenario-report.json');
   rmSync(report, { force: true });
-  await supervise([join(root, 'vagrant/scenarios/main.ts'), '--report', report, ...scenarios], root, silence);
+  await supervise([join(root, 'vagrant/scenarios/main.ts'), '--report', report, ...scenarios], supervision);
   const outcomes = existsSync(report)
     ? (JSON.parse(readFileSync(report, 'utf8')) as readonly { failure?: string }[])
     : [];

@@ -1,12 +1,12 @@
 import { spawnSync } from 'node:child_process';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { singleProcess, volumePlugin } from './installation.ts';
+import { makeScratch, removeScratch } from './scratch.ts';
 
-/** Gives a run of the tests a folder for temporary files. Its name is short, because sockets are in it. */
-export function setup(): () => void {
-  const folder = mkdtempSync(join(tmpdir(), 't-'));
+/** Gives a run of the tests a folder for temporary files. test/run.ts brings its own, because it outlives an interrupted vitest. */
+export function setup(): () => Promise<void> {
+  const given = process.env.GFS2_SR_TEST_SCRATCH;
+  const folder = given ?? makeScratch();
   process.env.TMPDIR = folder;
   // Calls without a test host use this folder for their state.
   process.env.GFS2_SR_RUN_DIR = join(folder, 'host');
@@ -20,5 +20,7 @@ export function setup(): () => void {
     const [command, ...args] = singleProcess(bundle, ...words);
     spawnSync(command, args, { input: '{"dbg":""}' });
   }
-  return () => rmSync(folder, { recursive: true, force: true, maxRetries: 10, retryDelay: 200 });
+  return async () => {
+    if (given === undefined) await removeScratch(folder);
+  };
 }
