@@ -16,6 +16,10 @@ export class LunFencing {
     this.#keeper = keeper;
   }
 
+  get #hasThirdHost(): boolean {
+    return this.#contact.self.place === undefined;
+  }
+
   /**
    * Keeps a host that may be fenced itself from asking for a fence. The other host resets itself when it receives the request, so both
    * would be lost. A request of a host that is cut off can arrive too, if the network returns at that moment.
@@ -72,16 +76,22 @@ export class LunFencing {
 
   /**
    * Registers all hosts on a LUN that has forgotten its registrations. A fence reserves the LUN afterwards, and writes of an unregistered
-   * host would then fail. A cluster of two hosts has no third host to register.
+   * host would then fail.
    *
    * @throws PluginError `LunNotGuarded` if a host cannot register yet.
    */
   async #registerOthers(scsiId: string): Promise<void> {
-    if (this.#contact.self.place !== undefined) return;
+    if (!this.#hasThirdHost) return;
     if ((await this.#keeper.mutex.run(scsiId, () => this.#keeper.check(scsiId))) !== 'open') return;
     await this.#keeper.protect(scsiId);
     const { state, why = state } = this.#keeper.luns.get(scsiId)?.state ?? { state: 'well' };
     if (state === 'open') throw new PluginError('LunNotGuarded', why);
+  }
+
+  /** A fence reserves a LUN itself only in a cluster of two hosts. A third host may have lost its registration since it was asked. */
+  #whyNotReserve(scsiId: string): string | undefined {
+    if (this.#hasThirdHost) return 'not all hosts are registered on it yet';
+    return this.#keeper.findLatePath(scsiId);
   }
 
   /** @param requireLost throws if the host has joined the cluster again. */
@@ -90,7 +100,7 @@ export class LunFencing {
     const lun = this.#keeper.luns.get(scsiId);
     if (state === undefined || lun === undefined) return;
     const hindrance = isRegistered(state)
-      ? !lun.isReserved && this.#keeper.findLatePath(scsiId)
+      ? !lun.isReserved && this.#whyNotReserve(scsiId)
       : (lun.state.why ?? state);
     if (hindrance) throw new PluginError('LunNotGuarded', hindrance);
     const paths = this.#host.pathsTo(scsiId).map((path) => new CancellablePath(path, requireLost));

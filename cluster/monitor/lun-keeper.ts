@@ -46,7 +46,11 @@ export class LunKeeper {
     const paths = this.#host.pathsTo(scsiId);
     if ((await readRegistrations(paths, lun.key)).reservation !== undefined) return;
     try {
-      await this.#contact.inTouch().peers.ask({ register: scsiId });
+      const users = await this.#contact.inTouch().peers.registerUsers(scsiId);
+      // The LUN may have forgotten the hosts that answered first.
+      const { others } = await readRegistrations(paths, lun.key);
+      const late = users.find((host) => ![lun.key, ...others].includes(this.#contact.contender(host).key));
+      if (late !== undefined) throw new Error(`It has forgotten node ${late} again`);
       // Hosts that were lost during the request have not answered. They may be the majority that fences this host.
       this.#contact.refuseCutOff();
     } catch (error) {

@@ -15,6 +15,8 @@ interface Round {
   /** LUNs on which a host has done the task, and LUNs on which a host has failed, with the reason. */
   readonly done: Set<string>;
   readonly failed: Map<string, string>;
+  /** The hosts that have done the task on a LUN. */
+  readonly doneBy: Set<number>;
   readonly end: PromiseWithResolvers<void>;
 }
 
@@ -94,14 +96,35 @@ export class Peers {
    * @throws PluginError `NotFenced`, `NotRegistered` or `LunSilent` with the LUN, or the host that has no monitor; `MembersNotChanged`.
    */
   async ask(task: Task): Promise<void> {
+    await this.#runRound(task);
+  }
+
+  /**
+   * Asks every host to be registered on a LUN. Returns the hosts that use the LUN.
+   *
+   * @throws PluginError as {@link ask}.
+   */
+  async registerUsers(scsiId: string): Promise<readonly number[]> {
+    return [...(await this.#runRound({ register: scsiId })).doneBy];
+  }
+
+  async #runRound(task: Task): Promise<Round> {
     const id = randomUUID();
     const end = Promise.withResolvers<void>();
     end.promise.catch(() => {});
-    const round: Round = { task, waitsFor: undefined, done: new Set(), failed: new Map(), end };
+    const round: Round = {
+      task,
+      waitsFor: undefined,
+      done: new Set(),
+      failed: new Map(),
+      doneBy: new Set(),
+      end,
+    };
     this.#rounds.set(id, round);
     try {
       await this.#say({ say: 'do', id, task });
       await within(end.promise, 'The other hosts of the cluster');
+      return round;
     } finally {
       this.#rounds.delete(id);
     }
@@ -145,6 +168,7 @@ export class Peers {
       void this.#handle(message);
     } else if (round !== undefined) {
       for (const scsiId of message.done) round.done.add(scsiId);
+      if (message.done.length > 0) round.doneBy.add(from);
       for (const [scsiId, why] of Object.entries(message.failed))
         round.failed.set(scsiId, `on node ${from}: ${why}`);
       this.#release(round, (id) => id !== from);

@@ -100,7 +100,7 @@ it('registers only once if the array keeps one registration for two paths', asyn
   };
   contact.quorum.count(contact.facts);
   contact.quorum.update([1, 2, 3], performance.now());
-  contact.peers = { awaitMessages: async () => {}, ask: async () => {} } as unknown as Peers;
+  contact.peers = { awaitMessages: async () => {}, registerUsers: async () => [1] } as unknown as Peers;
   const paths = [a, new FakePath('b', lun, 'a')];
   const luns = new Luns(
     {
