@@ -43,6 +43,10 @@ export class FakeLun {
     return () => this.#aborts.get(registration) === aborts && this.#restarts === restarts;
   }
 
+  get isReserved(): boolean {
+    return this.#holder !== undefined;
+  }
+
   /** Whether a path with this registration may write. */
   takesWrite(registration: string): boolean {
     return this.#holder === undefined || this.keys.has(registration);

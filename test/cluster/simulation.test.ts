@@ -14,8 +14,10 @@ it('100 simulated pools survive random faults', async () => {
   expect(await simulate()).toBe('100 pools, 0 failed\n');
 });
 
-it('the simulation fails if a LUN is never reserved', async () => {
-  expect(await simulate('--without', 'reserve the LUN')).toContain('after its journal was replayed');
+it('the simulation fails if fenced hosts keep their registrations', async () => {
+  expect(await simulate('--without', 'remove the registrations of a lost host')).toContain(
+    'after its journal was replayed',
+  );
 });
 
 it('each rule that the simulation can remove has one place in the source', () => {

@@ -76,17 +76,15 @@ const kinds = {
       for (const { id } of pool.hosts) pool.corosync.move(id, 0);
     };
   },
-  'a path fails during a write': (pool, event) => {
-    const [host, lun] = [hostOf(pool, event), lunOf(pool, event)];
-    const path = host.paths.get(lun.id)?.[event.path % 2];
-    if (path === undefined || path.state !== 'well') return undefined;
-    path.state = 'silent';
-    noteLostPath(pool);
-    const guest = host.uses(lun) ? host.guests.get(lun.id) : undefined;
-    return () => {
-      path.state = 'well';
-      guest?.writeLate(path);
-    };
+  'a path fails during a write': cutPath,
+  'a host dies with a controller, and a path of another host returns late': (pool, event) => {
+    const host = hostOf(pool, event);
+    host.hasPower = false;
+    host.end();
+    const end = cutPath(pool, { ...event, host: event.host + 1 });
+    pool.forget();
+    for (const { lun } of pool.luns) lun.forget();
+    return end;
   },
   'a port loses the LUN': (pool, event) => {
     const path = hostOf(pool, event).paths.get(lunOf(pool, event).id)?.[event.path % 2];
@@ -171,7 +169,7 @@ const kinds = {
   'a monitor restarts': restartMonitor,
 } satisfies Readonly<Record<string, Happening>>;
 
-/** The faults of a pool that is upgraded. The released monitor needs an array without faults. */
+/** A pool that is upgraded has one of these faults. The released monitor fails with several, and with faults of arrays. */
 const duringUpgrade = [
   'a host freezes',
   'a host loses power',
@@ -208,6 +206,19 @@ function cutNetwork(pool: Pool, event: Event): () => void {
   return () => pool.corosync.move(host.id, 0);
 }
 
+function cutPath(pool: Pool, event: Event): (() => void) | undefined {
+  const [host, lun] = [hostOf(pool, event), lunOf(pool, event)];
+  const path = host.paths.get(lun.id)?.[event.path % 2];
+  if (path === undefined || path.state !== 'well') return undefined;
+  path.state = 'silent';
+  noteLostPath(pool);
+  const guest = host.uses(lun) ? host.guests.get(lun.id) : undefined;
+  return () => {
+    path.state = 'well';
+    guest?.writeLate(path);
+  };
+}
+
 function cutStorage(pool: Pool, event: Event): () => void {
   const host = hostOf(pool, event);
   host.mayLose = true;
@@ -241,7 +252,7 @@ export function chooseEvents({ random, isUpgrading, hosts }: Pool): readonly Eve
     path: random.below(2),
   });
   const names = isUpgrading ? duringUpgrade : (Object.keys(kinds) as Event['kind'][]);
-  const faults = Array.from({ length: 1 + random.below(4) }, () => choose(names));
+  const faults = Array.from({ length: isUpgrading ? 1 : 1 + random.below(4) }, () => choose(names));
   const upgrades = isUpgrading ? hosts.map((_, host) => ({ ...choose(['a monitor restarts']), host })) : [];
   return [...faults, ...upgrades].sort((one, other) => one.at - other.at);
 }

@@ -5,6 +5,8 @@ import type { SimulatedLun, SimulatedPath } from './storage.ts';
 
 /** Milliseconds. */
 const attachPause = 5_000;
+/** Linux aborts a slower write. */
+const slowWrite = 14_000;
 
 export class Guest {
   /** Whether the host has the SR. */
@@ -79,7 +81,7 @@ export class Guest {
         pool.fault(`host${this.#host.id} writes to ${id} after its journal was replayed`);
     };
     if (weather.slowness === 0) land();
-    else pool.clock.after(pool.random.below(weather.slowness), land);
+    else pool.clock.after(pool.random.below(slowWrite), land);
   }
 
   #loseSr(isLate: boolean): void {

@@ -50,6 +50,7 @@ export class Pool {
     this.luns = Array.from({ length: 1 + random.below(3) }, (_, index) =>
       makeLun(`lun${index + 1}`, random, this.isUpgrading),
     );
+    if (this.isUpgrading) this.tell('all hosts begin with the released monitor');
     this.hasHa = random.below(2) === 0 && !this.isUpgrading;
     this.corosync = new Corosync(clock, hosts, () => this.#fenceTheLost());
     this.hosts = Array.from({ length: hosts }, (_, index) => new SimulatedHost(this, index + 1));
@@ -84,9 +85,13 @@ export class Pool {
   }
 
   /** Whether hosts without registration can write, because the others have not registered again yet (docs/fencing.md). */
-  isOpen({ weather }: SimulatedLun): boolean {
-    const isDelayed = !this.#hasQuorum || weather.slowness > 0;
-    return (this.hasForgotten && isDelayed) || this.clock.now - this.#forgotAt < openTime;
+  isOpen({ id, lun, weather }: SimulatedLun): boolean {
+    if (!this.hasForgotten) return false;
+    const hasSilentPath = this.hosts.some(
+      (host) => host.isAlive && host.paths.get(id)?.some((path) => !path.isUsed),
+    );
+    const isDelayed = !this.#hasQuorum || weather.slowness > 0 || (hasSilentPath && !lun.isReserved);
+    return isDelayed || this.clock.now - this.#forgotAt < openTime;
   }
 
   /** Adds a line to the story, unless it repeats a recent one. The story ends with the first failure. */

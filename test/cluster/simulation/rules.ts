@@ -23,13 +23,13 @@ export const rules: Readonly<Record<string, Removal>> = {
   'reserve the LUN': ['reservations/registrations.ts', 'await reserveBy(path, own);', 'return;'],
   'reserve only after all hosts are registered': [
     'monitor/lun-keeper.ts',
-    'await this.#contact.inTouch().peers.ask({ register: scsiId });',
-    '',
+    'await this.#contact.inTouch().peers.registerUsers(scsiId);',
+    '[];',
   ],
   'register all hosts before a fence reserves': [
     'monitor/lun-fencing.ts',
-    'await this.#registerOthers(scsiId);',
-    '',
+    'return this.#contact.self.place === undefined;',
+    'return false;',
   ],
   'wait for paths that are not registered yet': [
     'monitor/lun-registration.ts',
@@ -40,6 +40,11 @@ export const rules: Readonly<Record<string, Removal>> = {
     'monitor/lun-decision.ts',
     "if (!isInDoubt) return 'register';",
     "if (!isInDoubt) return 'wait';",
+  ],
+  'remove the registrations of a lost host': [
+    'reservations/registrations.ts',
+    'if (!keys.includes(victim)) return;',
+    'return;',
   ],
   'fence on every LUN': [
     'monitor/lun-fencing.ts',
