@@ -18,6 +18,8 @@ interface Node {
   /** The membership that this host knows, and its number. */
   ring: number;
   seen: readonly number[];
+  /** The members that were left after the last change, before new ones joined. */
+  kept: readonly number[];
   monitor: EventQueue<GroupEvent> | undefined;
 }
 
@@ -43,6 +45,7 @@ export class Corosync {
       side: 0,
       ring: 0,
       seen: [],
+      kept: [],
       monitor: undefined,
     }));
   }
@@ -51,6 +54,10 @@ export class Corosync {
   seenBy(id: number): readonly number[] {
     const node = this.#node(id);
     return node.isUp ? node.seen : [];
+  }
+
+  keptBy(id: number): readonly number[] {
+    return this.#node(id).kept;
   }
 
   waitsForAll(id: number): boolean {
@@ -135,6 +142,7 @@ export class Corosync {
         const { ring, seen } = before.get(node) ?? { ring: 0, seen: [] };
         const stayed = nodes.filter((each) => before.get(each)?.ring === ring).map(({ id }) => id);
         const lost = seen.filter((id) => id !== node.id && !stayed.includes(id));
+        node.kept = lost.length > 0 ? stayed : ids;
         node.monitor?.push({
           kind: 'members',
           members: this.#members(node),

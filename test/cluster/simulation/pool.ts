@@ -134,7 +134,7 @@ export class Pool {
     const quorate = views.filter(({ seen }) => this.isQuorate(seen));
     if (this.hasForgotten && !this.#hasQuorum && quorate.length > 0) this.#forgotAt = this.clock.now;
     this.#hasQuorum = quorate.length > 0;
-    for (const { host } of views.filter((view) => !quorate.includes(view))) {
+    for (const host of alive.filter(({ id }) => !this.isQuorate(this.corosync.keptBy(id)))) {
       host.lostQuorumAt = this.clock.now;
       host.mayLose ||= this.hasForgotten;
     }
