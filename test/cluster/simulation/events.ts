@@ -9,6 +9,9 @@ const period = 60;
 const durations = [15, 15, 15, 15, 15, 100, 100, 300];
 /** Milliseconds; long enough for high availability to call a host dead. */
 const longOutage = 90_000;
+/** Milliseconds until a lost host is fenced, and until the monitors have checked each LUN. */
+const fenceTime = 5_000;
+const checkTime = 4_000;
 
 export interface Event {
   readonly at: number;
@@ -24,13 +27,20 @@ export interface Event {
 type Happening = (pool: Pool, event: Event) => (() => void) | undefined;
 
 const kinds = {
-  'a host freezes': (pool, event) => {
-    const host = hostOf(pool, event);
-    if (!host.isAlive || host.isFrozen) return undefined;
-    const { life } = host;
-    host.mayLose = true;
-    host.freeze();
-    return () => host.life === life && host.isAlive && host.thaw();
+  'a host freezes': freeze,
+  'a host freezes, and its registration reaches the LUN after its fence': (pool, event) => {
+    const [host, { id, lun }] = [hostOf(pool, event), lunOf(pool, event)];
+    const [life, registration = ''] = [host.life, host.paths.get(id)?.[0]?.registration];
+    const end = freeze(pool, event);
+    if (end === undefined || event.lasts * 1000 <= fenceTime + checkTime) return end;
+    pool.clock.after(fenceTime, () => {
+      if (!pool.isFenced(life) || pool.events > 1) return;
+      lun.keys.set(registration, pool.keyOf(host.id));
+      pool.clock.after(checkTime, () => {
+        if (lun.keys.delete(registration) && pool.events === 1) pool.fault(`host${host.id} stays registered on ${id}`);
+      });
+    });
+    return end;
   },
   'a host loses power': (pool, event) => {
     const host = hostOf(pool, event);
@@ -192,6 +202,15 @@ function endAll(ends: readonly (() => void)[]): () => void {
   return () => {
     for (const end of ends) end();
   };
+}
+
+function freeze(pool: Pool, event: Event): (() => void) | undefined {
+  const host = hostOf(pool, event);
+  if (!host.isAlive || host.isFrozen) return undefined;
+  const { life } = host;
+  host.mayLose = true;
+  host.freeze();
+  return () => host.life === life && host.isAlive && host.thaw();
 }
 
 function isolate(pool: Pool, event: Event): () => void {

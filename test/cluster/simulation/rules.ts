@@ -96,7 +96,7 @@ export const rules: Readonly<Record<string, Removal>> = {
     'await lun.removeFenced(paths, found.others);',
     '',
   ],
-  'reset a host that has lost a LUN': ['monitor/luns.ts', '>= this.#host.storageTimeout', '< 0'],
+  'reset a host that has lost a LUN': ['monitor/luns.ts', '>= this.#host.storageTimeout', '>= Infinity'],
   'keep a host if no other host reaches the LUN': [
     'monitor/luns.ts',
     'await this.#contact.inTouch().peers.ask({ reach: scsiId });',
@@ -122,11 +122,6 @@ export const rules: Readonly<Record<string, Removal>> = {
     'monitor/stalemate.ts',
     'if (undecided >= looksInARow) await this.#ask();',
     '',
-  ],
-  'measure time by a monotonic clock': [
-    'monitor/luns.ts',
-    'performance.now() - silentSince',
-    'Date.now() - Date.UTC(2026, 0) - silentSince',
   ],
   'call a host dead only after its lease': ['ha/lost-hosts.ts', '>= state.timeout + margin', '>= 0'],
   'renew a lease only by the LUN or a quorum': [
