@@ -25,7 +25,7 @@ export default defineConfig({
     globalSetup: 'test/support/set-up.ts',
     sequence: { sequencer: LongestFirst },
     // Tests mostly wait: for the programs that they start, for corosync, and for limits that must pass.
-    maxWorkers: 2 * availableParallelism() + 1,
+    maxWorkers: 3 * availableParallelism() + 1,
     projects: [
       {
         extends: true,

@@ -1,4 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { long } from '../../test/support/long.ts';
 import { discoverTargets, login, ScsiError, type Session } from '../lib/index.ts';
 import { startTgtd, type Tgtd } from './tgtd.ts';
 
@@ -41,7 +42,7 @@ describe('discovery', () => {
     expect(await discoverTargets({ portal: empty.portal, initiatorName: INITIATOR })).toEqual([]);
   });
 
-  test('lists more targets than fit into one answer', async () => {
+  test('lists more targets than fit into one answer', long, async () => {
     await using many = await startTgtd();
     const names = Array.from(
       { length: 150 },
@@ -181,7 +182,7 @@ describe('units', () => {
     expect((await big.read(1, last, 1, 512)).every((byte) => byte === 9)).toBe(true);
   });
 
-  test('more than fit into one report are all there', async () => {
+  test('more than fit into one report are all there', long, async () => {
     await using crowded = await startTgtd();
     const tid = await crowded.addTarget(TARGET);
     const luns = Array.from({ length: 600 }, (_, i) => i * 3 + 1);

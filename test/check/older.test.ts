@@ -215,27 +215,30 @@ async function expectBlocks(guest: Guest, bytes: readonly number[]): Promise<voi
   for (const [index, byte] of bytes.entries()) await guest.expect(byte, index * MiB);
 }
 
-it.each(whileRunning)('one of before $name is repaired under a guest', async ({ make }) => {
-  const [volume, snapshot, other] = await makeVolumes();
-  const guest = await guests.start(volume);
-  keep();
-  await make(volume, snapshot, other);
-  await guest.write(3, 2 * MiB);
-  const before = await contents(volume);
-  putBack();
-  expect((await host.failure('SR.detach', { sr })).params[0]).toBe('CatalogDamaged');
-  await repair();
-  await expectBlocks(guest, [1, 2, 3, 0]);
-  expect(await contents(volume)).toEqual(before);
-  const late = await host.call('Volume.snapshot', { sr, key: volume.key });
-  await guest.write(4, 3 * MiB);
-  expect(await guests.content(late)).toEqual([1, 2, 3, 0]);
-  await guests.stop(volume, guest);
-  const again = await guests.start(volume);
-  await expectBlocks(again, [1, 2, 3, 4]);
-  await guests.stop(volume, again);
-  await expectInOrder();
-});
+eachPoint(whileRunning, ({ name }) => name, { index: 0, of: 2 })(
+  'one of before $name is repaired under a guest',
+  async ({ make }) => {
+    const [volume, snapshot, other] = await makeVolumes();
+    const guest = await guests.start(volume);
+    keep();
+    await make(volume, snapshot, other);
+    await guest.write(3, 2 * MiB);
+    const before = await contents(volume);
+    putBack();
+    expect((await host.failure('SR.detach', { sr })).params[0]).toBe('CatalogDamaged');
+    await repair();
+    await expectBlocks(guest, [1, 2, 3, 0]);
+    expect(await contents(volume)).toEqual(before);
+    const late = await host.call('Volume.snapshot', { sr, key: volume.key });
+    await guest.write(4, 3 * MiB);
+    expect(await guests.content(late)).toEqual([1, 2, 3, 0]);
+    await guests.stop(volume, guest);
+    const again = await guests.start(volume);
+    await expectBlocks(again, [1, 2, 3, 4]);
+    await guests.stop(volume, again);
+    await expectInOrder();
+  },
+);
 
 eachPoint(whileStopped, ({ name }) => name, { index: 0, of: 2 })(
   'one of before $name is repaired with all volumes and their data',

@@ -180,7 +180,7 @@ function zero(host: VolumeHost, page: number): void {
   closeSync(fd);
 }
 
-eachPoint(damages, ({ name }) => name.replace(/\d/, ''))(
+eachPoint(damages, ({ name }) => name.replace(/\d/, ''), { index: 0, of: 3 })(
   'a catalog that is $name is told, and made anew from a backup and the images, with all volumes and their data',
   async ({ make }) => {
     const { host } = await makeTree();
@@ -560,8 +560,9 @@ function leak(file: string): void {
   closeSync(fd);
 }
 
-describe.each(faults)('$name', ({ make, tells }) => {
-  it('is told in one sentence, and mended with all volumes and their data', async () => {
+eachPoint(faults, ({ name }) => name, { index: 1, of: 3 })(
+  '$name is told in one sentence, and mended with all volumes and their data',
+  async ({ make, tells }) => {
     const tree = await makeTree(false);
     const { host } = tree;
     using _ = host;
@@ -577,8 +578,8 @@ describe.each(faults)('$name', ({ make, tells }) => {
     expect([done.stderr, done.exitCode]).toEqual(['', 0]);
     expect(await known(host)).toEqual(before);
     checkConsistent(host);
-  });
-});
+  },
+);
 
 eachPoint(faults, ({ name }) => name, { index: 0, of: 12 })(
   '$name is mended also by a repair that comes after others were killed at every step',

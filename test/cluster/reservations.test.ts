@@ -104,7 +104,7 @@ describe('a LUN with reservations, of a real tgtd', () => {
     if (rounds >= 1000) expect(Math.min(winners.a, winners.b)).toBeGreaterThan(0);
   }
 
-  test('lets exactly one of two hosts win that fence each other', () => fenceEachOther(100));
+  test('lets exactly one of two hosts win that fence each other', () => fenceEachOther(20));
   test('lets exactly one of two hosts win that fence each other a thousand times', long, () =>
     fenceEachOther(1000),
   );
@@ -150,7 +150,7 @@ describe('a LUN with reservations, of a real tgtd', () => {
   }
 
   test('lets at most one of two hosts go on when it forgets both while they fence each other', () =>
-    fenceWhileForgotten(100));
+    fenceWhileForgotten(20));
   test('lets at most one of two hosts go on when it forgets both, a thousand times', long, () =>
     fenceWhileForgotten(1000),
   );

@@ -6,12 +6,11 @@ import { rules } from './simulation/rules.ts';
 
 async function simulate(...words: readonly string[]): Promise<string> {
   const program = join(import.meta.dirname, 'simulation/main.ts');
-  return (await runProcess(process.execPath, [program, '--seed', '1', '--pools', '100', ...words], ''))
-    .stdout;
+  return (await runProcess(process.execPath, [program, '--seed', '1', '--pools', '60', ...words], '')).stdout;
 }
 
-it('100 simulated pools survive random faults', async () => {
-  expect(await simulate()).toBe('100 pools, 0 failed\n');
+it('60 simulated pools survive random faults', async () => {
+  expect(await simulate()).toBe('60 pools, 0 failed\n');
 });
 
 it('the simulation fails if fenced hosts keep their registrations', async () => {

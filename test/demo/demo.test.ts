@@ -75,7 +75,7 @@ describe('the demo', () => {
     'activate',
     '5. Everything',
   ];
-  eachPoint(steps, String, { index: 0, of: 4 })(
+  eachPoint(steps, String, { index: 4, of: 9 })(
     'leaves nothing behind when it is interrupted at "%s"',
     async (at) => {
       const { exitCode, output } = await runDemo(at);

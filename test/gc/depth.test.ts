@@ -3,11 +3,12 @@ import { depthLimit } from '../../volume/trees/depth.ts';
 import { checkConsistent } from '../support/consistency.ts';
 import { fill, read } from '../support/disk.ts';
 import { Guests } from '../support/guests.ts';
+import { long } from '../support/long.ts';
 import { VolumeHost } from '../support/volume-host.ts';
 import { collectGarbage } from './collector.ts';
 
 it('refuses snapshots and clones of a volume of as many images as may be, and takes them when it has fewer', {
-  timeout: 120_000,
+  ...long,
 }, async () => {
   using host = new VolumeHost();
   const sr = await host.makeSr({ 'image-format': 'qcow2' });

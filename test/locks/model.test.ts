@@ -44,11 +44,9 @@ it.each([
 
 const few = ['WRITES=0', 'DEATHS=0', 'STARTS=1'];
 
-const quick: readonly [string, readonly string[]][] = [
+const withoutRule: readonly [string, readonly string[]][] = [
   ['1: who writes looks for readers', ['WITHOUT_LOOK_FOR_READERS', 'DESTROY', 'COPY', ...few]],
   ['2: who reads looks for a writer', ['WITHOUT_LOOK_FOR_WRITER', 'DESTROY', 'COPY', ...few]],
-];
-const slow: readonly [string, readonly string[]][] = [
   ['3: who has come looks for merges', ['WITHOUT_LOOK_FOR_MERGES', 'MERGE']],
   ['4: what is under the lock counts', ['WITHOUT_SECOND_LOOK', 'FREEZE', 'WRITES=1', 'DEATHS=0', 'STARTS=1']],
   ['5: a snapshot is a volume last', ['WITHOUT_VOLUME_LAST', 'SNAPSHOT']],
@@ -59,8 +57,7 @@ const slow: readonly [string, readonly string[]][] = [
   ],
   ['8: who merges looks for users', ['WITHOUT_LOOK_FOR_USERS', 'MERGE']],
 ];
-const expectError = (_rule: string, parts: readonly string[]): void =>
-  expect(countErrors(parts, '-O0')).toBe(1);
 
-it.each(quick)('an error is found without rule %s', expectError);
-it.each(slow)('an error is found without rule %s', { ...long, timeout: limit }, expectError);
+it.each(withoutRule)('an error is found without rule %s', { ...long, timeout: limit }, (_rule, parts) => {
+  expect(countErrors(parts, '-O0')).toBe(1);
+});

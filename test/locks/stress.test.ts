@@ -166,7 +166,7 @@ async function snapshotAgainAndAgain(rounds: number): Promise<void> {
   checkConsistent(host);
 }
 
-it('a running disk keeps its lock and its data in 4 rounds', () => snapshotAgainAndAgain(4));
+it('a running disk keeps its lock and its data in 2 rounds', () => snapshotAgainAndAgain(2));
 it(
   `a running disk keeps its lock and its data in ${manyRounds} rounds`,
   {

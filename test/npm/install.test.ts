@@ -95,21 +95,25 @@ async function pack(folder: string): Promise<string> {
   return join(folder, said.at(-1) ?? '');
 }
 
-test('npm pack makes libraries that work where they are unpacked, and leaves their folders as they were', async () => {
-  const project = join(scratch, 'unpacked');
-  for (const [folder, name] of [
-    ['native', 'node-iscsi-initiator'],
-    ['vagrant', 'vagrant-driver'],
-  ] as const) {
-    const archive = await pack(join(checkout, folder));
-    const installed = join(project, 'node_modules', name);
-    mkdirSync(installed, { recursive: true });
-    await run(project, 'tar', '-xzf', archive, '-C', installed, '--strip-components=1');
-    rmSync(archive);
-    await run(root, 'diff', '--recursive', join(clone, folder), join(checkout, folder));
-  }
-  await checkImports(project);
-});
+test(
+  'npm pack makes libraries that work where they are unpacked, and leaves their folders as they were',
+  long,
+  async () => {
+    const project = join(scratch, 'unpacked');
+    for (const [folder, name] of [
+      ['native', 'node-iscsi-initiator'],
+      ['vagrant', 'vagrant-driver'],
+    ] as const) {
+      const archive = await pack(join(checkout, folder));
+      const installed = join(project, 'node_modules', name);
+      mkdirSync(installed, { recursive: true });
+      await run(project, 'tar', '-xzf', archive, '-C', installed, '--strip-components=1');
+      rmSync(archive);
+      await run(root, 'diff', '--recursive', join(clone, folder), join(checkout, folder));
+    }
+    await checkImports(project);
+  },
+);
 
 test('npm installs the command and the libraries from git', { ...long, timeout: 900_000 }, async () => {
   const author = ['-c', 'user.name=test', '-c', 'user.email=test@example.org'];

@@ -4,11 +4,12 @@ import { createHash } from 'node:crypto';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, it, vi } from 'vitest';
+import { afterAll, beforeAll, expect, vi } from 'vitest';
 import type { ChangedBlocks, Volume } from '../../src/smapi/interface.ts';
 import { collectGarbage } from '../gc/collector.ts';
 import { gfs2Sr } from '../support/command-line.ts';
 import { checkConsistent } from '../support/consistency.ts';
+import { eachPoint } from '../support/crash-matrix.ts';
 import { fill, read } from '../support/disk.ts';
 import { VolumeHost } from '../support/volume-host.ts';
 
@@ -51,46 +52,59 @@ function describeVolumes(volumes: readonly Volume[]): ReadonlyMap<string, unknow
   return new Map(volumes.map((volume) => [volume.key, describeVolume(volume)]));
 }
 
-it.each([
-  ['e09d01e-qcow2', 3],
-  ['1b7f3fa-qcow2', 4],
-  ['1b7f3fa-raw', 4],
-])('finds all volumes of %s with their keys, contents and changed blocks', async (name, format) => {
-  const stored = JSON.parse(readFileSync(join(folder, `sr/${name}.expected.json`), 'utf8')) as Stored;
-  const { sr, K: keys } = stored;
-  using host = new VolumeHost({ path: join(folder, 'sr', name), uuid: sr });
-  expect(await host.attachSr()).toBe(sr);
-  expect(await host.call('SR.stat', { sr })).toMatchObject({
-    name: stored.stat.name,
-    description: stored.stat.description,
-  });
+const srs = [
+  { name: 'e09d01e-qcow2', format: 3 },
+  { name: '1b7f3fa-qcow2', format: 4 },
+  { name: '1b7f3fa-raw', format: 4 },
+];
 
-  const expected = describeVolumes(Object.values(stored.ls));
-  expect(describeVolumes(await host.call('SR.ls', { sr }))).toEqual(expected);
-  const upgrade = await gfs2Sr(['sr', 'upgrade', sr, '--yes'], host.environment);
-  expect(upgrade.stdout).toContain(format === 4 ? 'there is nothing to do' : 'The SR has format 4 now');
+eachPoint(srs, ({ format }) => String(format))(
+  'finds all volumes of $name with their keys, contents and changed blocks',
+  async ({ name, format }) => {
+    const stored = JSON.parse(readFileSync(join(folder, `sr/${name}.expected.json`), 'utf8')) as Stored;
+    const { sr, K: keys } = stored;
+    using host = new VolumeHost({ path: join(folder, 'sr', name), uuid: sr });
+    expect(await host.attachSr()).toBe(sr);
+    expect(await host.call('SR.stat', { sr })).toMatchObject({
+      name: stored.stat.name,
+      description: stored.stat.description,
+    });
 
-  // Garbage collection may add blocks to these.
-  for (const [pair, blocks] of Object.entries(stored.changed)) {
-    const [key = '', key2 = ''] = pair.split('-').map((disk) => keys[disk]);
-    const changed = await host.call('Volume.list_changed_blocks', { sr, key, key2, offset: 0n, length: -1 });
-    expect([pair, changed]).toEqual([pair, blocks]);
-  }
+    const expected = describeVolumes(Object.values(stored.ls));
+    expect(describeVolumes(await host.call('SR.ls', { sr }))).toEqual(expected);
+    const upgrade = await gfs2Sr(['sr', 'upgrade', sr, '--yes'], host.environment);
+    expect(upgrade.stdout).toContain(format === 4 ? 'there is nothing to do' : 'The SR has format 4 now');
 
-  await collectGarbage(host);
-  const volumes = new Map((await host.call('SR.ls', { sr })).map((volume) => [volume.key, volume]));
-  expect(describeVolumes([...volumes.values()])).toEqual(expected);
-  const contents = Object.keys(stored.content).map((disk) => {
-    const bytes = read(volumes.get(keys[disk] ?? '') as Volume);
-    return [disk, createHash('sha256').update(bytes).digest('hex').slice(0, 16)];
-  });
-  expect(contents).toEqual(Object.entries(stored.content).map(([disk, text]) => [disk, text.split(' ')[0]]));
+    // Garbage collection may add blocks to these.
+    for (const [pair, blocks] of Object.entries(stored.changed)) {
+      const [key = '', key2 = ''] = pair.split('-').map((disk) => keys[disk]);
+      const changed = await host.call('Volume.list_changed_blocks', {
+        sr,
+        key,
+        key2,
+        offset: 0n,
+        length: -1,
+      });
+      expect([pair, changed]).toEqual([pair, blocks]);
+    }
 
-  const key = keys.deep ?? '';
-  const snapshot = await host.call('Volume.snapshot', { sr, key });
-  fill(await host.call('Volume.stat', { sr, key }), 21, 0, 65_536);
-  expect(read(snapshot)[0]).toBe(0);
-  await host.call('Volume.revert', { sr, key, snapshot: snapshot.key });
-  expect(read(await host.call('Volume.stat', { sr, key }))[0]).toBe(0);
-  checkConsistent(host);
-});
+    await collectGarbage(host);
+    const volumes = new Map((await host.call('SR.ls', { sr })).map((volume) => [volume.key, volume]));
+    expect(describeVolumes([...volumes.values()])).toEqual(expected);
+    const contents = Object.keys(stored.content).map((disk) => {
+      const bytes = read(volumes.get(keys[disk] ?? '') as Volume);
+      return [disk, createHash('sha256').update(bytes).digest('hex').slice(0, 16)];
+    });
+    expect(contents).toEqual(
+      Object.entries(stored.content).map(([disk, text]) => [disk, text.split(' ')[0]]),
+    );
+
+    const key = keys.deep ?? '';
+    const snapshot = await host.call('Volume.snapshot', { sr, key });
+    fill(await host.call('Volume.stat', { sr, key }), 21, 0, 65_536);
+    expect(read(snapshot)[0]).toBe(0);
+    await host.call('Volume.revert', { sr, key, snapshot: snapshot.key });
+    expect(read(await host.call('Volume.stat', { sr, key }))[0]).toBe(0);
+    checkConsistent(host);
+  },
+);

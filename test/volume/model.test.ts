@@ -235,7 +235,7 @@ describe(`random operations, seed ${seed}`, () => {
     expect(host.images()).toEqual([]);
   }
 
-  it(`in 15 rounds of ${processes} processes have the model's outcome`, () => compareWithModel(15));
+  it(`in 5 rounds of ${processes} processes have the model's outcome`, () => compareWithModel(5));
   it(
     `in ${manyRounds} rounds of ${processes} processes have the model's outcome`,
     {

@@ -3,6 +3,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { Volume } from '../../src/smapi/interface.ts';
 import { runningFaultPoints } from '../../volume/trees/fault-points.ts';
 import { checkConsistent } from '../support/consistency.ts';
+import { eachPoint } from '../support/crash-matrix.ts';
 import type { Guest } from '../support/guest.ts';
 import { Guests } from '../support/guests.ts';
 import { hasBlktap } from '../support/vhd.ts';
@@ -77,19 +78,22 @@ describe.each(formats)('a disk in %s that guests of two hosts read', (format) =>
 
   // Those of the disk's own process are not passed: it has no part in it.
   const faults = runningFaultPoints['live-snapshot'].filter((fault) => !fault.startsWith('live.'));
-  it.each(faults)('is as it was where a snapshot is killed after %s', async (fault) => {
-    const [host] = hosts as [VolumeHost];
-    const [here] = guests as [Guests];
-    const readers = await read();
-    const { key } = volume;
-    await host.die(fault, 'Volume.snapshot', { sr, key });
-    const snapshot = await host.call('Volume.snapshot', { sr, key });
-    await leave(readers);
-    const writer = await here.start(volume);
-    await writer.write(2, MiB);
-    await here.stop(volume, writer);
-    expect(await here.content(volume)).toEqual([1, 2, 0, 0]);
-    expect(await here.content(snapshot)).toEqual([1, 0, 0, 0]);
-    checkConsistent(host);
-  });
+  eachPoint(faults, String, { index: 0, of: 3 })(
+    'is as it was where a snapshot is killed after %s',
+    async (fault) => {
+      const [host] = hosts as [VolumeHost];
+      const [here] = guests as [Guests];
+      const readers = await read();
+      const { key } = volume;
+      await host.die(fault, 'Volume.snapshot', { sr, key });
+      const snapshot = await host.call('Volume.snapshot', { sr, key });
+      await leave(readers);
+      const writer = await here.start(volume);
+      await writer.write(2, MiB);
+      await here.stop(volume, writer);
+      expect(await here.content(volume)).toEqual([1, 2, 0, 0]);
+      expect(await here.content(snapshot)).toEqual([1, 0, 0, 0]);
+      checkConsistent(host);
+    },
+  );
 });

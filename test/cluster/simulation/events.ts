@@ -37,7 +37,8 @@ const kinds = {
       if (!pool.isFenced(life) || pool.events > 1) return;
       lun.keys.set(registration, pool.keyOf(host.id));
       pool.clock.after(checkTime, () => {
-        if (lun.keys.delete(registration) && pool.events === 1) pool.fault(`host${host.id} stays registered on ${id}`);
+        if (lun.keys.delete(registration) && pool.events === 1)
+          pool.fault(`host${host.id} stays registered on ${id}`);
       });
     });
     return end;

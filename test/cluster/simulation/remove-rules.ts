@@ -7,7 +7,10 @@ import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { rules } from './rules.ts';
 
-const { values, positionals } = parseArgs({ options: { pools: { type: 'string', default: '20000' } }, allowPositionals: true });
+const { values, positionals } = parseArgs({
+  options: { pools: { type: 'string', default: '20000' } },
+  allowPositionals: true,
+});
 const chosen = positionals.length > 0 ? positionals : Object.keys(rules);
 let missed = 0;
 for (const rule of chosen) {
