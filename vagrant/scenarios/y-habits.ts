@@ -17,7 +17,10 @@ export const habits: Scenario = {
   hosts: 2,
   async run(stage) {
     const { hosts, host, step, afterwards, vagrant } = stage;
-    const [stays, leaves] = [host(1), host(2)];
+    const [stays, leaves, target] = [host(1), host(2), vagrant.machine('target')];
+    // LIO supports APTPL only if this folder exists. The other scenarios have an array without APTPL.
+    await target.exec(['mkdir', '-p', '/var/target/pr']);
+    afterwards(() => target.exec(['rm', '-r', '/var/target']));
     await step('a cluster without a fencing device', () => formCluster(hosts, 'storage'));
     afterwards(() => formCluster(hosts, 'power'));
     await step(`${stays.name} starts its cluster in 2015, with a watchdog of 10 s`, async () => {
@@ -48,7 +51,7 @@ export const habits: Scenario = {
 
     await step(`${leaves.name} detaches the SR`, async () => {
       await detachSr([leaves], sr);
-      const { stdout } = await vagrant.machine('target').exec(['cat', `${reservations}/res_aptpl_active`]);
+      const { stdout } = await target.exec(['cat', `${reservations}/res_aptpl_active`]);
       assert.equal(stdout.trim(), 'APTPL Bit Status: Activated');
       return 'the target still keeps registrations through a power loss';
     });
