@@ -72,6 +72,11 @@ export function blockNodes(
     .flat();
 }
 
+/** Whether {@link blockNodes} gives this name to the image of an ancestor. */
+export function isParentNode(name: string): boolean {
+  return /^parent-[0-9]+$/.test(name);
+}
+
 /** The options of the front of a disk. */
 export function frontOptions(readOnly: boolean): BlockNode {
   return {

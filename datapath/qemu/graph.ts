@@ -2,7 +2,7 @@
  * The current graph of nodes in a disk's process. It is read from the process, because dead calls may have
  * changed it without a record.
  */
-import { diskNode, fileNodeName, frontNode, growingNodeName } from './block-nodes.ts';
+import { diskNode, fileNodeName, frontNode, growingNodeName, isParentNode } from './block-nodes.ts';
 import { servedNode } from './export.ts';
 import { type Qmp, QmpRefusal } from './qmp.ts';
 
@@ -39,13 +39,12 @@ export async function nodeToServe(qmp: Qmp): Promise<string> {
 
 /** Whether a process serves the front node. Processes of earlier versions serve the image itself. */
 export async function hasFront(qmp: Qmp): Promise<boolean> {
-  return (await listNodes(qmp)).some((node) => node['node-name'] === frontNode);
+  return (await listNodeNames(qmp)).includes(frontNode);
 }
 
 /** The nodes of a disk's images, from its own to the root. */
 export async function listChainNodes(qmp: Qmp, served?: string): Promise<readonly string[]> {
-  // QEMU 7.2 has no other command that shows the order of the chain.
-  const { nodes, edges } = (await qmp.execute('x-debug-query-block-graph')) as Graph;
+  const { nodes, edges } = await readGraph(qmp);
   const chain: string[] = [];
   for (let next: string | undefined = served ?? (await nodeToServe(qmp)); next !== undefined; ) {
     const name: string = next;
@@ -64,25 +63,31 @@ export async function listChainNodes(qmp: Qmp, served?: string): Promise<readonl
 
 /** The nodes of all open images, including those that the disk does not use. */
 export async function listImageNodes(qmp: Qmp): Promise<readonly string[]> {
-  return (await listNodes(qmp))
-    .filter(({ drv }) => drv === 'qcow2' || drv === 'raw')
-    .map((node) => node['node-name']);
+  return (await listNodeNames(qmp)).filter((name) => generationOf(name) >= 0 || isParentNode(name));
+}
+
+async function listNodeNames(qmp: Qmp): Promise<readonly string[]> {
+  return (await readGraph(qmp)).nodes.filter(({ type }) => type === 'block-driver').map(({ name }) => name);
+}
+
+/** QEMU 7.2 has no other command that shows the order of a chain. */
+async function readGraph(qmp: Qmp): Promise<Graph> {
+  return (await qmp.execute('x-debug-query-block-graph')) as Graph;
 }
 
 /** A node, as query-named-block-nodes describes it (qapi/block-core.json of QEMU). */
 interface Node {
   readonly 'node-name': string;
-  readonly drv: string;
   readonly image: { readonly 'virtual-size': number };
 }
 
-async function listNodes(qmp: Qmp): Promise<readonly Node[]> {
-  return (await qmp.execute('query-named-block-nodes', { flat: true })) as readonly Node[];
-}
-
-/** The virtual size of a node in bytes; 0 if it does not exist. */
+/**
+ * The virtual size of a node in bytes; 0 if it does not exist. QEMU describes each node with all nodes below it, and
+ * serves no requests meanwhile. That takes long for a long chain, so frequent calls must not ask.
+ */
 export async function sizeOfNode(qmp: Qmp, name: string): Promise<number> {
-  return (await listNodes(qmp)).find((node) => node['node-name'] === name)?.image['virtual-size'] ?? 0;
+  const nodes = (await qmp.execute('query-named-block-nodes', { flat: true })) as readonly Node[];
+  return nodes.find((node) => node['node-name'] === name)?.image['virtual-size'] ?? 0;
 }
 
 /** Closes an image without children. Skips those of its nodes that are not open. */
