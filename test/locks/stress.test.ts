@@ -56,17 +56,23 @@ async function collectUntil(isOver: () => boolean): Promise<number> {
   return merged;
 }
 
-/** Starts clones of the newest snapshot for as long as the rounds go on; answers how many. */
+/**
+ * Starts one clone of each new snapshot for as long as the rounds go on; answers how many. More clones could keep all
+ * merges away, and the rounds wait for merges.
+ */
 async function startUntil(isOver: () => boolean, newest: () => Known | undefined): Promise<number> {
   const worker = new Worker(host.environment);
   let started = 0;
+  let last: Known | undefined;
   while (!isOver()) {
     const snapshot = newest();
-    const clone = snapshot === undefined ? undefined : await cloneOf(worker, snapshot);
-    if (snapshot === undefined || clone === undefined) {
+    if (snapshot === undefined || snapshot === last) {
       await sleep(5);
       continue;
     }
+    last = snapshot;
+    const clone = await cloneOf(worker, snapshot);
+    if (clone === undefined) continue;
     await expectOfDisk(clone, snapshot.byte);
     await worker.call('Volume.destroy', { sr: host.uuid, key: clone.key });
     started++;
@@ -102,13 +108,14 @@ async function expectOfDisk(volume: Volume, byte: number): Promise<void> {
 }
 
 /** Snapshots the disk; while its chain is too deep, merges come first. */
-async function snapshot(volume: Volume): Promise<Volume> {
+async function snapshot(volume: Volume, beside: Promise<unknown>): Promise<Volume> {
   for (;;) {
     try {
       return await calls.call('Volume.snapshot', { sr: host.uuid, key: volume.key });
     } catch (error) {
       if (!String(error).includes('ChainTooDeep')) throw error;
-      await sleep(20);
+      // No merge comes after an error of the others.
+      await Promise.race([sleep(100), beside]);
     }
   }
 }
@@ -134,7 +141,7 @@ async function snapshotAgainAndAgain(rounds: number): Promise<void> {
     const byte = 1 + (round % 255);
     await guest.write(byte, 0);
     await guest.write(byte, guestBlock * (1 + (round % 60)));
-    snapshots.push({ key: (await snapshot(volume)).key, byte });
+    snapshots.push({ key: (await snapshot(volume, beside)).key, byte });
     // As another host would try it.
     expect([await isUsable(imageOf(volume), 'write'), await isUsable(imageOf(volume), 'read')]).toEqual([
       false,

@@ -38,10 +38,14 @@ export class Guest {
 
   /** Ends the connection, if the disk has not ended it. */
   async leave(): Promise<void> {
-    if (this.#process.exitCode !== null || this.#process.signalCode !== null) return;
+    if (this.#hasEnded()) return;
     const ended = once(this.#process, 'exit');
     this.#process.stdin.end('quit\n');
     await ended;
+  }
+
+  #hasEnded(): boolean {
+    return this.#process.exitCode !== null || this.#process.signalCode !== null;
   }
 
   async #run(command: string, done: RegExp): Promise<void> {
@@ -56,7 +60,7 @@ export class Guest {
 
   async #prompt(): Promise<void> {
     while (!/qemu-io> $/.test(this.#said)) {
-      if (this.#process.exitCode !== null) throw new Error(`qemu-io ended: ${this.#said.trim()}`);
+      if (this.#hasEnded()) throw new Error(`qemu-io ended: ${this.#said.trim()}`);
       await new Promise((resolve) => setTimeout(resolve, 5));
     }
   }

@@ -7,6 +7,7 @@ import type { Job, Outcome } from './plugin-worker.ts';
 /** A process that makes calls of a plugin, one after another; see plugin-worker.ts. */
 export class Worker {
   readonly #child: ChildProcess;
+  readonly #ended = new AbortController();
 
   /** @param plugin `volume`, or a datapath's scheme. */
   constructor(environment: Readonly<Record<string, string>>, plugin = 'volume') {
@@ -16,10 +17,11 @@ export class Worker {
       // Sizes are of more digits than a double has.
       serialization: 'advanced',
     });
+    this.#child.on('exit', (code, signal) => this.#ended.abort(`The worker ended with ${signal ?? code}.`));
   }
 
   async call<N extends CallName>(name: N, parameters: Omit<Parameters<N>, 'dbg'>): Promise<Result<N>> {
-    const answer = once(this.#child, 'message') as Promise<[Outcome]>;
+    const answer = once(this.#child, 'message', { signal: this.#ended.signal }) as Promise<[Outcome]>;
     this.#child.send({ name, parameters } satisfies Job);
     const [outcome] = await answer;
     if ('error' in outcome) throw new Error(`${name}: ${outcome.error}`);
@@ -27,6 +29,7 @@ export class Worker {
   }
 
   async end(): Promise<void> {
+    if (this.#ended.signal.aborted) return;
     const ended = once(this.#child, 'exit');
     this.#child.kill();
     await ended;
