@@ -91,7 +91,8 @@ it('fences the second of two hosts even if the first path is not registered', as
   expect([...lun.keys.values()]).toEqual([own]);
 });
 
-it('registers only once if the array keeps one registration for two paths', async () => {
+/** The LUNs of node 1 of three. `registerUsers` stands for the other hosts, and answers the nodes that have registered. */
+function startHost(paths: readonly FakePath[], registerUsers: (contact: Contact) => Promise<number[]>): Luns {
   const contact = new Contact();
   const facts = { name: 'test', nodeId: 1, hosts: 3, twoNode: false, quorate: true, gone: [] };
   contact.facts = {
@@ -100,26 +101,50 @@ it('registers only once if the array keeps one registration for two paths', asyn
   };
   contact.quorum.count(contact.facts);
   contact.quorum.update([1, 2, 3], performance.now());
-  contact.peers = { awaitMessages: async () => {}, registerUsers: async () => [1] } as unknown as Peers;
-  const paths = [a, new FakePath('b', lun, 'a')];
-  const luns = new Luns(
-    {
-      guarded: guardedLuns,
-      pathsTo: () => paths,
-      leavePaths: async () => {},
-      storageTimeout: 1000,
-      hasLeftoverLocks: async () => false,
-      reset: () => {},
-      suspendWrites: async () => {},
-      resumeWrites: async () => {},
-    },
-    contact,
-  );
+  contact.peers = {
+    awaitMessages: async () => {},
+    registerUsers: () => registerUsers(contact),
+  } as unknown as Peers;
+  const host = {
+    guarded: guardedLuns,
+    pathsTo: () => paths,
+    leavePaths: async () => {},
+    storageTimeout: 1000,
+    hasLeftoverLocks: async () => false,
+    reset: () => {},
+    suspendWrites: async () => {},
+    resumeWrites: async () => {},
+  };
+  return new Luns(host, contact);
+}
+
+it('registers only once if the array keeps one registration for two paths', async () => {
+  const luns = startHost([a, new FakePath('b', lun, 'a')], async () => [1]);
   await luns.guard('lun1');
   const look = () => luns.reach('lun1');
   await look();
   const before = lun.asked.length;
   for (let times = 0; times < 5; times += 1) expect(await look()).toEqual({ done: ['lun1'], failed: {} });
   expect(lun.asked).toHaveLength(before);
+  await luns.release('lun1');
+});
+
+it('lets a healthy host write if the array forgets it again during a fence', async () => {
+  let forgetsAgain = false;
+  const luns = startHost([a], async (contact) => {
+    await register([others], contact.contender(2).key);
+    if (forgetsAgain) lun.keys.delete('others');
+    return [1, 2];
+  });
+  await luns.guard('lun1');
+  lun.forget();
+  forgetsAgain = true;
+  expect((await luns.takeAway(3)).failed).toEqual({
+    lun1: expect.stringContaining('forgotten node 2 again'),
+  });
+  expect(lun.takesWrite('others')).toBe(true);
+  forgetsAgain = false;
+  expect(await luns.takeAway(3)).toEqual({ done: ['lun1'], failed: {} });
+  expect([lun.takesWrite('others'), lun.takesWrite('a third')]).toEqual([true, false]);
   await luns.release('lun1');
 });
