@@ -1,31 +1,19 @@
 import { strict as assert } from 'node:assert';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { chapSecrets, type LunName, portals, scsiId, targets } from '../lab/target.ts';
 import type { Scenario, Stage } from './scenario.ts';
-import { eventually } from './support/eventually.ts';
-import type { Host } from './support/host.ts';
-import { startLoad } from './support/load.ts';
-import type { ProbeRow } from './support/smapi.ts';
-import { activate, attachSr, chapConfig, lunConfig, targetConfig } from './support/sr.ts';
-import { createVolume, temporarySr } from './support/temporary-sr.ts';
+import { chapConfig, lunConfig, probeRows, targetConfig } from './support/sr.ts';
 
-const srLun: LunName = { target: 'pool', number: 20 };
 /** Its number is in another form than those below 256. */
 const blank: LunName = { target: 'pool', number: 300 };
-const name = 'the SR of scenario a';
 
 export const probe: Scenario = {
   letter: 'a',
-  title: 'probe an array that is in use',
+  title: 'probe an array',
   proves:
-    'SR.probe finds targets, LUNs and an SR that another host uses, with and without CHAP and in both portal groups; it writes nothing, leaves no session, and throws out none of the kernel',
-  hosts: 2,
+    'SR.probe finds targets and LUNs, with and without CHAP and in both portal groups; it writes nothing and leaves no session',
+  hosts: 1,
   minutes: 20,
-  async run(stage) {
-    await probeFromNothing(stage);
-    await stage.haveCluster();
-    await probeInUse(stage);
-  },
+  run: probeFromNothing,
 };
 
 /** The three steps, on LUNs that nobody uses and no host is logged in to. */
@@ -113,82 +101,6 @@ async function probeFromNothing({ host, target, step }: Stage): Promise<void> {
   });
 }
 
-/** Probes of a LUN with an SR, by the host that uses it and by another one. */
-async function probeInUse(stage: Stage): Promise<void> {
-  const { host, target, step } = stage;
-  const [user, other] = [host(1), host(2)];
-  const sr = await temporarySr(stage, user, srLun, name);
-  const { uuid } = sr;
-  await step(`SR.attach on ${user.name}`, async () => {
-    await attachSr([user], sr);
-    assert(await user.hasMounted(uuid));
-    return `SR ${uuid} on LUN ${srLun.number}`;
-  });
-  const chosen = await lunConfig(target, srLun);
-
-  await step(`${other.name} finds it, and writes nothing`, async () => {
-    await quiet(target, srLun);
-    const before = await target.changes([srLun]);
-    const row = (await probeRows(other, chosen)).find((each) => each.sr !== undefined);
-    assert.equal(row?.sr?.uuid, uuid);
-    assert.equal(row?.sr?.name, name);
-    assert.equal(row?.sr?.clustered, true);
-    assert.equal(row?.configuration.sr_uuid, uuid);
-    assert.equal(row?.complete, true);
-    assert.deepEqual(await target.changes([srLun]), before);
-    assert.deepEqual(await other.sessions(), []);
-    return `${row?.sr?.name}, ${row?.sr?.total_space} bytes, ${row?.sr?.health.join(': ')}`;
-  });
-
-  await step(`probes in a loop on ${user.name}, with its own disk under I/O`, async () => {
-    const volume = await createVolume(user, sr, 'busy', 64);
-    const disk = await activate(user, volume);
-    const load = await startLoad(
-      user,
-      'io',
-      'dd if=/dev/urandom of="$1" bs=64k count=32 oflag=direct conv=notrunc status=none',
-      [disk.device],
-    );
-    const before = {
-      sessions: await user.sessions(),
-      counts: await target.sessions('pool'),
-      log: await user.kernelLogMark(),
-    };
-    assert(before.sessions.length > 0);
-    let probes = 0;
-    const started = performance.now();
-    while (performance.now() - started < 20_000 || probes < 5) {
-      const rows = await probeRows(user, chosen);
-      assert(rows.some((row) => row.sr?.uuid === uuid));
-      probes += 1;
-    }
-    const { rounds, failures } = await load.look();
-    await load.stop();
-    await disk.deactivate();
-    const counts = await target.sessions('pool');
-    assert.deepEqual(failures, []);
-    assert(rounds > 0);
-    assert.deepEqual(await user.sessions(), before.sessions, "the kernel's sessions are the same");
-    assert.equal(counts.open, before.counts.open);
-    assert.equal(counts.lost, before.counts.lost);
-    const begun = counts.logins - before.counts.logins;
-    assert.equal(counts.logouts - before.counts.logouts, begun);
-    const complaints = (await user.kernelLogSince(before.log)).filter((line) =>
-      /iscsi|conn error|connection\d|I\/O error|reset|gfs2|sd[a-z]+\]/i.test(line),
-    );
-    assert.deepEqual(complaints, [], 'the kernel said nothing of iSCSI');
-    await user.call('Volume.destroy', { sr: uuid, key: volume.key });
-    return `${probes} probes with ${begun} sessions of their own, ${rounds} rounds of writes without an error; the kernel's ${before.sessions.length} sessions are as before`;
-  });
-}
-
-async function probeRows(
-  host: Host,
-  configuration: Readonly<Record<string, string>>,
-): Promise<readonly ProbeRow[]> {
-  return await host.call('SR.probe', { configuration });
-}
-
 type Target = Stage['target'];
 
 async function bothSessions(target: Target) {
@@ -199,13 +111,4 @@ async function bothSessions(target: Target) {
     logouts: pool.logouts + chap.logouts,
     lost: pool.lost + chap.lost,
   };
-}
-
-/** Waits until a mounted filesystem that nobody uses has written all that it wants. */
-async function quiet(target: Target, lun: LunName): Promise<void> {
-  await eventually('a LUN without writes', { within: 120 }, async () => {
-    const before = await target.changes([lun]);
-    await sleep(3_000);
-    assert.deepEqual(await target.changes([lun]), before);
-  });
 }

@@ -1,27 +1,30 @@
 import { strict as assert } from 'node:assert';
 import type { LunName } from '../lab/target.ts';
+import { probeFromOutside, probeUnderLoad } from './b-share/probes.ts';
 import type { Scenario } from './scenario.ts';
 import { readDigest, type Written, writeData } from './support/data.ts';
-import { activate, attachSr } from './support/sr.ts';
+import { activate, attachSr, detachSr } from './support/sr.ts';
 import { createVolume, temporarySr } from './support/temporary-sr.ts';
 import { checkUserland, traceStarts } from './support/userland.ts';
 
-const lun: LunName = { target: 'pool', number: 1 };
+/** The number of another LUN, 2, is the beginning of this one's. */
+const lun: LunName = { target: 'pool', number: 20 };
+const srName = 'the SR of scenario b';
 
 export const share: Scenario = {
   letter: 'b',
   title: 'one SR on all hosts',
   proves:
-    'an SR made on one host is attached on all at once; a volume made on one is there on the others; a disk runs on one host at a time, and after the hand-over another one reads the bytes that were written',
+    'an SR made on one host is attached on all at once; a volume made on one is there on the others; a disk runs on one host at a time, and after the hand-over another one reads the bytes that were written; SR.probe finds the SR in use, writes nothing, and ends no session of the kernel',
   hosts: 2,
   minutes: 20,
   async run(stage) {
-    const { hosts, host, step } = stage;
+    const { hosts, host, step, target } = stage;
     const [writer, reader] = [host(1), host(2)];
     await stage.haveCluster();
     const starts = await traceStarts(writer);
     stage.afterwards(async () => await starts.undo());
-    const sr = await temporarySr(stage, writer, lun, 'the SR of scenario b');
+    const sr = await temporarySr(stage, writer, lun, srName);
 
     await step('SR.attach on all hosts at once', async () => {
       await attachSr(hosts, sr);
@@ -86,10 +89,20 @@ export const share: Scenario = {
 
     await step(`what ${writer.name} lent of its own userland`, async () => await checkUserland(writer));
 
+    const used = { lun, uuid: sr.uuid, name: srName };
+    await step(`probes in a loop on ${writer.name}, with its own disk under I/O`, () =>
+      probeUnderLoad(writer, target, used, volume),
+    );
+
     await step('Volume.destroy on another host', async () => {
       await reader.call('Volume.destroy', { sr: sr.uuid, key: volume.key });
       for (const each of hosts) assert.deepEqual(await each.call('SR.ls', { sr: sr.uuid }), []);
       return 'gone from SR.ls of all hosts';
+    });
+
+    await step(`${reader.name} detaches the SR, finds it by a probe, and writes nothing`, async () => {
+      await detachSr([reader], sr);
+      return await probeFromOutside(reader, target, used);
     });
   },
 };

@@ -9,7 +9,7 @@ import {
   targets,
 } from '../../lab/target.ts';
 import type { Host } from './host.ts';
-import type { Volume } from './smapi.ts';
+import type { ProbeRow, Volume } from './smapi.ts';
 
 type Configuration = Readonly<Record<string, string>>;
 
@@ -47,6 +47,11 @@ export async function lunConfig(
 ): Promise<Configuration> {
   const place = provider === 'hba' ? { provider } : targetConfig(lun.target);
   return { ...place, ScsiId: scsiId(await target.lun(lun)) };
+}
+
+/** What SR.probe answers on a host. */
+export async function probeRows(host: Host, configuration: Configuration): Promise<readonly ProbeRow[]> {
+  return await host.call('SR.probe', { configuration });
 }
 
 /** Formats of the images of an SR. */

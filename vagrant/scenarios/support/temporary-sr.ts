@@ -33,7 +33,7 @@ export async function removeSr(hosts: readonly Host[], by: Host, sr: Sr): Promis
     hosts.filter((host) => host !== by),
     sr,
   );
-  await by.call('SR.attach', { configuration: sr.configuration });
+  if (!(await by.hasMounted(sr.uuid))) await by.call('SR.attach', { configuration: sr.configuration });
   await by.call('SR.destroy', { sr: sr.uuid });
 }
 
