@@ -1,9 +1,9 @@
 import { execFile, spawn } from 'node:child_process';
-import { existsSync } from 'node:fs';
+import { existsSync, globSync } from 'node:fs';
 import { mkdtemp, open, rm } from 'node:fs/promises';
 import { createServer, connect as dial } from 'node:net';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { promisify } from 'node:util';
 
@@ -11,6 +11,14 @@ const run = promisify(execFile);
 
 // ext4 ends at 16 TiB; a sparse file on tmpfs may be of any size.
 const SPARSE = '/dev/shm';
+
+/** The beginning of the names of tgtd's folders, so that a run of the tests can find its own. */
+const tgtdPrefix = (scratch: string): string => `tgtd-${basename(scratch)}-`;
+
+/** The folders that tgtds have made outside of a folder for temporary files. */
+export function listTgtdFolders(scratch: string): readonly string[] {
+  return globSync(join(SPARSE, `${tgtdPrefix(scratch)}*`));
+}
 
 /**
  * For tgtd and tgtadm: where their control socket is, and nothing of what a sanitizer had preloaded, for its
@@ -89,7 +97,7 @@ export class Tgtd implements AsyncDisposable {
 
   /** Starts it on an address of this machine, its files below `parent`; ready when it resolves. */
   static async start(host = '127.0.0.1', parent = existsSync(SPARSE) ? SPARSE : tmpdir()): Promise<Tgtd> {
-    const directory = await mkdtemp(join(parent, 'tgtd-'));
+    const directory = await mkdtemp(join(parent, tgtdPrefix(tmpdir())));
     for (let attempt = 0; ; attempt++) {
       const port = await freePort(host);
       // Not a TCP port: it names the control socket under /var/run/tgtd, up to 32767.

@@ -4,6 +4,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { listTgtdFolders } from '../../native/test/tgtd.ts';
 import { listMounts } from '../../src/mounts.ts';
 import { listFolder, listProcesses, readText } from '../../src/proc.ts';
 
@@ -24,7 +25,8 @@ export async function removeScratch(folder: string): Promise<void> {
   for (const name of loops) spawnSync('losetup', ['--detach', `/dev/${name}`]);
   for (const { path } of listMounts().toReversed())
     if (isInside(path)) spawnSync('umount', ['--lazy', '--no-canonicalize', path]);
-  rmSync(folder, { recursive: true, force: true, maxRetries: 10, retryDelay: 200 });
+  for (const each of [folder, ...listTgtdFolders(folder)])
+    rmSync(each, { recursive: true, force: true, maxRetries: 10, retryDelay: 200 });
 }
 
 /** Kills the processes that have the folder in their environment or their arguments. Returns their number. */

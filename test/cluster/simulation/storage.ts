@@ -23,7 +23,7 @@ export interface SimulatedLun {
   readonly id: string;
   readonly lun: FakeLun;
   readonly weather: Weather;
-  /** The hosts whose journals were replayed, by {@link SimulatedHost.life}. */
+  /** The {@link SimulatedHost.life} of each host with a replayed journal. */
   readonly replayed: Set<string>;
   /** Whether the array has one registration for both paths of a host. */
   readonly joinsPaths: boolean;

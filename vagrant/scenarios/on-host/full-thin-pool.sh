@@ -9,7 +9,7 @@ export PATH=$PATH:/opt/lab/bin
 say() { echo "[$(cut -d. -f1 /proc/uptime)] $*"; }
 put() { printf '%s' "$2" >"$1"; }
 
-mkdir -p /run/written /mnt/thin /etc/rtslib-fb-target/pr
+mkdir -p /run/written /mnt/thin
 modprobe -a dm_mod dm_multipath dm_service_time dm_thin_pool target_core_mod target_core_iblock iscsi_target_mod iscsi_tcp gfs2
 pool() { echo "0 $(($1 * 2048)) thin-pool /dev/mapper/meta /dev/mapper/data 128 0 1 error_if_no_space"; }
 dmsetup create meta --table "0 131072 linear $disk 0"
