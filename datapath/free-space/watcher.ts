@@ -10,9 +10,11 @@ import { closeSync, ftruncateSync, watch, writeFileSync, writeSync } from 'node:
 import { setPriority } from 'node:os';
 import { basename } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { getSystemErrorMessage } from 'node:util';
 import { lock, tryLock } from '../../src/locks/flock.ts';
 import { posix } from '../../src/posix/index.ts';
 import { log, logFor } from '../../src/posix/log.ts';
+import { listFolder } from '../../src/proc.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
 import { isAnyCallAtWork } from '../disks/activation-state.ts';
 import { moveHelperToScope } from '../disks/scope.ts';
@@ -86,12 +88,12 @@ async function raisePriority(): Promise<void> {
   }
   attempt(() => setPriority(-20));
   attempt(() => writeFileSync('/proc/self/oom_score_adj', '-900'));
-  const { run } = await import('../../src/commands/run.ts');
-  try {
-    // All threads need the priority, because a late check is useless on a busy host.
-    await run('chrt', ['--all-tasks', '--rr', '--pid', '1', String(process.pid)]);
-  } catch (error) {
-    log('warning', `the watcher of free space has no precedence over other processes: ${String(error)}`);
+  // All threads need the priority, because a late check is useless on a busy host.
+  const errors = listFolder('/proc/self/task').map((thread) => posix().runInRealTime(Number(thread)));
+  const error = errors.find((errno) => errno !== 0);
+  if (error !== undefined) {
+    const why = getSystemErrorMessage(-error);
+    log('warning', `the watcher of free space has no precedence over other processes: ${why}`);
   }
 }
 

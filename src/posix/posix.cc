@@ -15,12 +15,14 @@
 //   remount(path, flags) -> 0, or the errno
 //   isClockSynchronised() -> a boolean
 //   giveWatchdogTime(fd, least, most) -> the watchdog's timeout, or minus the errno
+//   runInRealTime(thread) -> 0, or the errno
 //
 // sockets.h and standby.h have more functions.
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/watchdog.h>
 #include <node_api.h>
+#include <sched.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -179,6 +181,17 @@ napi_value GiveWatchdogTime(napi_env env, napi_callback_info info) {
   return Integer(env, ioctl(fd, WDIOC_SETTIMEOUT, &wanted) == 0 ? wanted : now);
 }
 
+napi_value RunInRealTime(napi_env env, napi_callback_info info) {
+  napi_value argv[1];
+  int32_t thread = 0;
+  if (!Arguments(env, info, argv) || napi_get_value_int32(env, argv[0], &thread) != napi_ok) {
+    return TypeError(env, "runInRealTime(thread) takes an integer");
+  }
+  sched_param lowest{};
+  lowest.sched_priority = 1;
+  return Integer(env, sched_setscheduler(thread, SCHED_RR, &lowest) == 0 ? 0 : errno);
+}
+
 napi_value Remount(napi_env env, napi_callback_info info) {
   napi_value argv[2];
   std::string path;
@@ -279,6 +292,7 @@ NAPI_MODULE_INIT() {
                  Export(env, exports, "isClockSynchronised", IsClockSynchronised) &&
                  Export(env, exports, "giveWatchdogTime", GiveWatchdogTime) &&
                  Export(env, exports, "remount", Remount) &&
+                 Export(env, exports, "runInRealTime", RunInRealTime) &&
                  Export(env, exports, "setDeadline", SetDeadline) &&
                  Export(env, exports, "endDeadline", EndDeadline) &&
                  Export(env, exports, "allowDeadline", AllowDeadline) && Export(env, exports, "exit", Exit) &&

@@ -1,5 +1,5 @@
 /** Disks that are written while their storage gets full: they wait, and no guest sees an error. */
-import { execFileSync, spawn } from 'node:child_process';
+import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -254,6 +254,16 @@ describe('the watcher', () => {
       await disks.host.call('Datapath.activate', { uri, domain: '5' });
     }
     await expectAllWritten(disks, uri, writer);
+  });
+
+  // Some containers do not allow it.
+  it.runIf(spawnSync('chrt', ['--rr', '1', 'true']).status === 0)('runs in real time', async () => {
+    const disks = disksOf('qcow2');
+    await disks.run('disk');
+    const threads = execFileSync('chrt', ['--all-tasks', '--pid', String(watcherOf(disks.host))], {
+      encoding: 'utf8',
+    });
+    expect(new Set(threads.match(/SCHED_\w+/g))).toEqual(new Set(['SCHED_RR']));
   });
 
   it('pauses the disks of the filesystem that is full, and no others', async () => {

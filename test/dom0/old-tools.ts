@@ -18,12 +18,6 @@ export const oldTools: Readonly<Record<string, OldTool>> = {
     source: 'util-linux 2.23.2, sys-utils/blkdiscard.c',
     options: '-h --help -V --version -o --offset -l --length -s --secure -v --verbose',
   },
-  chrt: {
-    source: 'util-linux 2.23.2, schedutils/chrt.c',
-    options:
-      '-a --all-tasks -b --batch -f --fifo -i --idle -p --pid -h --help -m --max -o --other -r --rr -R ' +
-      '--reset-on-fork -v --verbose -V --version',
-  },
   dd: {
     source: 'coreutils 8.22, src/dd.c',
     options: '',
