@@ -1,5 +1,6 @@
 import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
+import { listProcesses, readText } from '../../src/proc.ts';
 import { singleProcess, volumePlugin } from './installation.ts';
 import { makeScratch, removeScratch } from './scratch.ts';
 
@@ -21,6 +22,10 @@ export function setup(): () => Promise<void> {
     spawnSync(command, args, { input: '{"dbg":""}' });
   }
   return async () => {
-    if (given === undefined) await removeScratch(folder);
+    // vitest waits a minute for a worker that was killed.
+    const workers = listProcesses().filter((pid) =>
+      readText(`/proc/${pid}/status`)?.includes(`\nPPid:\t${process.pid}\n`),
+    );
+    if (given === undefined) await removeScratch(folder, workers);
   };
 }
