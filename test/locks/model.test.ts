@@ -39,7 +39,7 @@ it.each([
   ['merges, and the removal of volumes', ['MERGE', 'DESTROY', 'WRITES=1', 'STARTS=1']],
   ['removals, and reverts, beside who reads', ['DESTROY', 'REVERT', 'COPY', 'WRITES=1', 'STARTS=1']],
 ])('%s never harm anybody, and nobody waits for ever', { ...long, timeout: limit }, (_what, parts) => {
-  expect(countErrors(parts, '-O2')).toBe(0);
+  expect(countErrors(parts, '-O1')).toBe(0);
 });
 
 const few = ['WRITES=0', 'DEATHS=0', 'STARTS=1'];
