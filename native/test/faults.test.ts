@@ -115,10 +115,15 @@ describe('a target that never answers', () => {
           failure(login(options(fake, 5_000)).then((other) => other.reportLuns())),
         ];
         await pause(300);
-        const start = process.cpuUsage();
-        await pause(4_400);
-        const { user, system } = process.cpuUsage(start);
-        expect((user + system) / 1000).toBeLessThan(50);
+        // A loop would show in each period. The garbage collector of this process shows only in some.
+        const milliseconds: number[] = [];
+        for (let period = 0; period < 8; period += 1) {
+          const start = process.cpuUsage();
+          await pause(500);
+          const { user, system } = process.cpuUsage(start);
+          milliseconds.push((user + system) / 1000);
+        }
+        expect(Math.min(...milliseconds)).toBeLessThan(5);
         for (const error of await Promise.all(waiting)) expect(error.kind).toBe('timeout');
         expect((await failure(hungUp.reportLuns())).kind).toBe('closed');
         await hungUp.close();

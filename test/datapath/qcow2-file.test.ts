@@ -154,7 +154,8 @@ describe('one disk', () => {
     await io(host, uri, 'write -P 1 0 16M', 'flush');
     const full = statSync(image).blocks * 512;
     await io(host, uri, 'discard 0 4M', 'write -P 0 8M 4M', 'flush');
-    expect(full - statSync(image).blocks * 512).toBeGreaterThanOrEqual(8 << 20);
+    // The filesystem may need a block or two to record the holes.
+    expect(full - statSync(image).blocks * 512).toBeGreaterThanOrEqual((8 << 20) - 8192);
     expect(await io(host, uri, 'read -P 0 0 4M', 'read -P 1 4M 4M', 'read -P 0 8M 4M')).not.toContain(
       'failed',
     );
