@@ -52,7 +52,7 @@ const { values, positionals: files } = parseArgs({
 const target = values.rest ? 'test-all' : 'test';
 const hasLab = values.rest && files.length === 0;
 if (files.length === 0) {
-  const minutes = values.rest ? '15 to 35' : 'about 8';
+  const minutes = values.rest ? '10 to 25' : 'about 8';
   process.stdout.write(`On two processors this takes ${minutes} minutes.\n`);
 }
 const interrupt = new AbortController();
@@ -121,7 +121,7 @@ function withoutStack(message: string): string {
 /** A lab that fails is a failure of each scenario that it should have run. */
 async function runLab(): Promise<Counts> {
   process.stdout.write(
-    'Now two scenarios with virtual machines: 6 to 22 minutes, and 2 more to build their image once.\n',
+    'Now two scenarios with virtual machines: 4 to 12 minutes, and 2 more to build their image once.\n',
   );
   const report = join(build, 'scenario-report.json');
   rmSync(report, { force: true });

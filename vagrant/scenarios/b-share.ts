@@ -17,7 +17,7 @@ export const share: Scenario = {
   proves:
     'an SR made on one host is attached on all at once; a volume made on one is there on the others; a disk runs on one host at a time, and after the hand-over another one reads the bytes that were written; SR.probe finds the SR in use, writes nothing, and ends no session of the kernel',
   hosts: 2,
-  minutes: 20,
+  minutes: 30,
   async run(stage) {
     const { hosts, host, step, target } = stage;
     const [writer, reader] = [host(1), host(2)];
