@@ -1,4 +1,4 @@
-/** Probes of a LUN whose SR is in use. */
+/** Probes a LUN while hosts use its SR. */
 import { strict as assert } from 'node:assert';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { IscsiTarget, LunName } from '../../lab/target.ts';
@@ -78,7 +78,7 @@ export async function probeUnderLoad(
   return `${probes} probes with ${begun} sessions of their own, ${rounds} rounds of writes without an error; the kernel's ${before.sessions.length} sessions are as before`;
 }
 
-/** Waits until a mounted filesystem that nobody uses has written all that it wants. */
+/** Waits until the LUN receives no writes for 3 s. */
 async function waitUntilQuiet(target: IscsiTarget, lun: LunName): Promise<void> {
   await eventually('a LUN without writes', { within: 120 }, async () => {
     const before = await target.changes([lun]);
