@@ -4,6 +4,7 @@ import { copyFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Machine } from '../lib/index.ts';
 import { fenceToken } from './fence.ts';
+import { attachNewDisk } from './new-disk.ts';
 import { place } from './place.ts';
 import { initiatorName } from './target.ts';
 
@@ -47,7 +48,7 @@ async function setUpHost(machine: Machine): Promise<void> {
 /** Installs or upgrades the package on a host, as an admin would do it. Running processes keep the old version. */
 export async function installPackage(machine: Machine): Promise<void> {
   // Attach the package as a disk. A copy by ssh takes ten times as long on an emulated processor, because of its encryption.
-  const disk = await machine.attachDisk({
+  const { disk, device } = await attachNewDisk(machine, {
     path: place.package,
     target: diskTarget,
     serial: diskSerial,
@@ -56,15 +57,12 @@ export async function installPackage(machine: Machine): Promise<void> {
   });
   const script = [
     'set -e',
-    // Linux 4.19 sometimes misses a new disk, so rescan until it appears.
-    'for second in $(seq 60); do [ ! -e "$1" ] || break; echo 1 >/sys/bus/pci/rescan; sleep 1; done',
     'head -c "$2" "$1" >/var/tmp/gfs2-iscsi-sr.deb',
     'dpkg -i /var/tmp/gfs2-iscsi-sr.deb',
     'rm /var/tmp/gfs2-iscsi-sr.deb',
     // A test may cut the power at any time after this.
     'sync --file-system /usr',
   ].join('\n');
-  const device = `/dev/disk/by-id/virtio-${diskSerial}`;
   const words = ['sh', '-c', script, 'sh', device, String(statSync(place.package).size)];
   try {
     await machine.exec(words, { timeout: 240_000 });

@@ -3,6 +3,7 @@
  * It does not take over sessions and reservations, because many real arrays do not either.
  */
 import type { Machine } from '../lib/index.ts';
+import { attachNewDisk } from './new-disk.ts';
 import { lunsDisk } from './target.ts';
 import { addressOf } from './topology.ts';
 
@@ -30,7 +31,7 @@ export class StandbyTarget {
   /** Cuts the power of the target, and starts its LUNs on the standby host. */
   async failOver(): Promise<void> {
     await this.#target.powerCut();
-    await this.#standby.attachDisk(lunsDisk);
+    await attachNewDisk(this.#standby, lunsDisk);
     const script = [
       'set -e',
       '/usr/local/sbin/lab-target',
