@@ -52,10 +52,10 @@ export class LunFencing {
       if (this.#keeper.luns.size > 0) this.#host.reset('The other hosts of the cluster have fenced it');
       return { done, failed };
     }
-    const { present } = this.#contact.quorum;
+    const { joins } = this.#contact.quorum;
     // A LUN can be silent for minutes. By then the host may have restarted and registered again, and this request does not concern it.
     const requireLost = (): void => {
-      if (!present.has(host) && this.#contact.quorum.present.has(host))
+      if (this.#contact.quorum.hasJoinedSince(host, joins))
         throw new PluginError('LunNotGuarded', `node ${host} has joined the cluster again`);
     };
     for (const scsiId of [...this.#keeper.luns.keys()].sort()) {

@@ -20,11 +20,24 @@ export class QuorumView {
   #votes: Votes | undefined;
   #present: ReadonlySet<number> = new Set();
   readonly #fenced = new Set<number>();
+  /** The number of the last join of each host. */
+  readonly #lastJoin = new Map<number, number>();
+  #joins = 0;
   #doubtedAt = Number.NEGATIVE_INFINITY;
 
   /** The hosts that are online now, including this one. */
   get present(): ReadonlySet<number> {
     return this.#present;
+  }
+
+  /** How often hosts have joined. */
+  get joins(): number {
+    return this.#joins;
+  }
+
+  /** Whether a host has joined since {@link joins} had a value. */
+  hasJoinedSince(host: number, joins: number): boolean {
+    return (this.#lastJoin.get(host) ?? 0) > joins;
   }
 
   /** Sets how votes are counted. */
@@ -36,6 +49,7 @@ export class QuorumView {
   update(present: readonly number[], now: number): void {
     // The period in which this host may be fenced must have no gap.
     if (this.mayBeFenced) this.#doubtedAt = now;
+    for (const host of present) if (!this.#present.has(host)) this.#lastJoin.set(host, ++this.#joins);
     this.#present = new Set(present);
     for (const host of present) this.#fenced.delete(host);
     if (this.mayBeFenced) this.#doubtedAt = now;
