@@ -30,8 +30,8 @@ export class Stalemate {
   readonly #host: StalemateHost;
   readonly #quorum: QuorumView;
   readonly #ask: () => Promise<void>;
-  /** The host that continues, and since when that is known; monotonic. */
-  #chosen: { readonly host: number; readonly since: number } | undefined;
+  /** The host that continues, and how often hosts had joined when it was chosen. */
+  #chosen: { readonly host: number; readonly joins: number } | undefined;
 
   /** @param ask proposes to all hosts that this one continues. */
   constructor(host: StalemateHost, quorum: QuorumView, ask: () => Promise<void>) {
@@ -63,9 +63,9 @@ export class Stalemate {
 
   /** Handles a proposal. All hosts receive proposals in the same order, so they choose the same host. */
   async handle({ goesOn }: StalemateTask, nodeId: number): Promise<void> {
-    // A choice is valid until hosts are lost again.
-    if (this.#chosen === undefined || this.#quorum.wasInDoubtSince(this.#chosen.since))
-      this.#chosen = { host: goesOn, since: performance.now() };
+    // A host that joins does not know the earlier choice, so all hosts choose again.
+    const { joins } = this.#quorum;
+    if (this.#chosen?.joins !== joins) this.#chosen = { host: goesOn, joins };
     const { host } = this.#chosen;
     if (host === nodeId || !(await this.#host.isUndecided())) return;
     this.#host.reset(`All hosts lost each other at the same time, and node ${host} continues`);

@@ -1,0 +1,30 @@
+import { expect, it } from 'vitest';
+import { QuorumView } from './quorum-view.ts';
+import { Stalemate } from './stalemate.ts';
+
+/** Node 3 of three, whose dlm waits for a decision. */
+function startHost(present: readonly number[]) {
+  const quorum = new QuorumView();
+  quorum.count({ hosts: 3, twoNode: false, members: [1, 2, 3].map((nodeId) => ({ nodeId })) });
+  quorum.update(present, 0);
+  const resets: string[] = [];
+  const host = { isUndecided: async () => true, reset: (why: string) => void resets.push(why) };
+  const stalemate = new Stalemate(host, quorum, async () => {});
+  return { quorum, resets, propose: (goesOn: number) => stalemate.handle({ goesOn }, 3) };
+}
+
+it('keeps the chosen host while the others reset themselves', async () => {
+  const { quorum, resets, propose } = startHost([1, 2, 3]);
+  await propose(3);
+  quorum.update([2, 3], 1);
+  await propose(2);
+  expect(resets).toEqual([]);
+});
+
+it('chooses again after a host has joined that missed the first choice', async () => {
+  const { quorum, resets, propose } = startHost([2, 3]);
+  await propose(3);
+  quorum.update([1, 2, 3], 1);
+  await propose(1);
+  expect(resets).toEqual(['All hosts lost each other at the same time, and node 1 continues']);
+});
