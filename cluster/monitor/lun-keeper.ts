@@ -84,6 +84,7 @@ export class LunKeeper {
     const paths = this.#host.pathsTo(scsiId);
     const found = await readRegistrations(paths, lun.key);
     lun.silentSince = undefined;
+    lun.reachedSince = undefined;
     lun.isReserved = found.reservation !== undefined;
     if (found.own === 0) this.writes.suspend(scsiId);
     else lun.reading = { at: before, others: found.others };

@@ -23,6 +23,8 @@ export class LunRegistration {
   reading: { readonly at: number; readonly others: readonly Key[] } | undefined;
   /** Since when the LUN does not answer; monotonic. */
   silentSince: number | undefined;
+  /** Since when other hosts reach the LUN while it does not answer this one; monotonic. */
+  reachedSince: number | undefined;
   /** Whether the LUN had a reservation when this host last read it. Only then do writes of unregistered paths fail. */
   isReserved = false;
   state: Omit<GuardedLun, 'scsiId'> = { state: 'silent' };
@@ -39,14 +41,21 @@ export class LunRegistration {
 
   /** Registers all paths of a LUN that this host begins to use. */
   async begin(paths: readonly LunPath[]): Promise<void> {
-    this.restore(await registerAll(paths, this.key));
-    this.#count = (await readRegistrations(paths, this.key)).own;
+    await this.#confirm(paths, await registerAll(paths, this.key));
     this.seenAt = performance.now();
   }
 
   /** Notes that exactly these paths are registered. */
   restore(names: readonly string[]): void {
     this.#registered = new Set(names);
+  }
+
+  /** Notes the paths that have accepted a registration. The target may have forgotten the first one while it worked on the last. */
+  async #confirm(paths: readonly LunPath[], names: readonly string[]): Promise<void> {
+    const { own } = await readRegistrations(paths, this.key);
+    const accepted = paths.filter(({ name }) => names.includes(name));
+    this.restore(own < accepted.length ? await findRegistered(accepted, this.key) : names);
+    this.#count = Math.max(own, 1);
   }
 
   /** A path that may have writes in flight but is not registered. These writes would fail if the LUN was reserved now. */
@@ -62,7 +71,7 @@ export class LunRegistration {
    */
   async complete(paths: readonly LunPath[], found: Registrations): Promise<void> {
     if (found.own > 0 && this.#registered.size === 0) {
-      // The monitor has restarted.
+      // The monitor has restarted, or its last registration has failed half-way.
       this.restore(await findRegistered(paths, this.key));
       this.#count = found.own;
     }
@@ -77,6 +86,7 @@ export class LunRegistration {
     await peers.awaitMessages();
     // Only new paths are registered, so that the host stays registered if these registrations must be removed again.
     const late = found.own > 0 ? paths.filter(({ name }) => !this.#registered.has(name)) : [];
+    if (late.length === 0) this.restore([]);
     const registered =
       late.length > 0 ? await register(late, this.key).catch(() => []) : await register(paths, this.key);
     await peers.awaitMessages().catch(() => {});
@@ -85,8 +95,7 @@ export class LunRegistration {
       await unregister(late.length > 0 ? late : paths, this.key);
       throw new PluginError('ClusterNotQuorate', 'This host was cut off from the others while it registered');
     }
-    this.restore([...(late.length > 0 ? this.#registered : []), ...registered]);
-    this.#count = (await readRegistrations(paths, this.key)).own;
+    await this.#confirm(paths, [...this.#registered, ...registered]);
   }
 
   /**

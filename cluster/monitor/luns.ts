@@ -193,8 +193,7 @@ export class Luns {
   async #watchOne(scsiId: string): Promise<void> {
     const state = await this.#keeper.mutex.run(scsiId, () => this.#keeper.check(scsiId));
     if (state === 'open') await this.#keeper.protect(scsiId);
-    const { silentSince = Number.POSITIVE_INFINITY } = this.#keeper.luns.get(scsiId) ?? {};
-    if (performance.now() - silentSince >= this.#host.storageTimeout) await this.#endAlone(scsiId);
+    await this.#endAlone(scsiId);
   }
 
   /**
@@ -202,8 +201,22 @@ export class Luns {
    * If no host reaches the LUN, this host waits.
    */
   async #endAlone(scsiId: string): Promise<void> {
-    await this.#contact.inTouch().peers.ask({ reach: scsiId });
-    this.#host.reset(`It has lost the LUN ${scsiId}, which other hosts still reach`);
+    const lun = this.#keeper.luns.get(scsiId);
+    // After an outage of the array, the hosts connect again one after the other. So the others must reach it for half of the timeout.
+    const hasLasted = (since = Number.POSITIVE_INFINITY): boolean =>
+      performance.now() - since >= this.#host.storageTimeout / 2;
+    if (lun === undefined || !hasLasted(lun.silentSince)) return;
+    try {
+      await this.#contact.inTouch().peers.ask({ reach: scsiId });
+    } catch (error) {
+      if (error instanceof PluginError && error.name === 'LunSilent') lun.reachedSince = undefined;
+      throw error;
+    }
+    // This host may be the one that has reached it.
+    if (lun.silentSince === undefined) return;
+    lun.reachedSince ??= performance.now();
+    if (hasLasted(lun.reachedSince))
+      this.#host.reset(`It has lost the LUN ${scsiId}, which other hosts still reach`);
   }
 
   /** Answers a host that wants to reserve a LUN. */
