@@ -57,7 +57,7 @@ test-tools: build/fault-points/.built build/debian-root.list packages
 	@packaging/debian-packages $(PACKAGE_PACKAGES)
 
 simulate: build/Release/.built
-	$(NODE) test/cluster/simulation/main.ts $(if $(SEED),--seed $(SEED) --pools 1,--seed $$RANDOM --seconds $(or $(SECONDS),3600))
+	$(NODE) test/cluster/simulation/main.ts $(if $(SEED),--seed $(SEED) --pools 1 --commands,--seed $$RANDOM --seconds $(or $(SECONDS),3600))
 
 mutate: build/Release/.built
 	$(NODE) test/cluster/simulation/remove-rules.ts

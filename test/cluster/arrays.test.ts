@@ -129,6 +129,41 @@ it('registers only once if the array keeps one registration for two paths', asyn
   await luns.release('lun1');
 });
 
+it('registers a path again that the array forgets while another path registers', async () => {
+  const luns = startHost([a, b], async () => [1]);
+  await luns.guard('lun1');
+  lun.forget();
+  b.says = (action) => {
+    if (action !== 6) return undefined;
+    b.says = () => undefined;
+    lun.forget();
+    return undefined;
+  };
+  await luns.reach('lun1');
+  expect((await luns.beRegistered('lun1')).done).toEqual(['lun1']);
+  expect([...lun.keys.keys()].sort()).toEqual(['a', 'b']);
+  await luns.release('lun1');
+});
+
+it('stops a slow fence of a host that has restarted and registered again', async () => {
+  let restart = (): void => {};
+  const luns = startHost([a], async (contact) => {
+    await register([others], contact.contender(2).key);
+    restart = () => {
+      contact.quorum.update([1, 3], performance.now());
+      contact.quorum.update([1, 2, 3], performance.now());
+    };
+    return [1, 2];
+  });
+  await luns.guard('lun1');
+  // Node 2 is online when the fence begins, because it has returned with stale locks.
+  const fence = luns.takeAway(2);
+  restart();
+  expect((await fence).failed).toEqual({ lun1: expect.stringContaining('has joined the cluster again') });
+  expect(lun.takesWrite('others')).toBe(true);
+  await luns.release('lun1');
+});
+
 it('lets a healthy host write if the array forgets it again during a fence', async () => {
   let forgetsAgain = false;
   const luns = startHost([a], async (contact) => {

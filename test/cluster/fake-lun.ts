@@ -3,6 +3,15 @@ import type { LunPath, ScsiAnswer } from '../../cluster/reservations/index.ts';
 
 const nobody = '0'.repeat(16);
 const nothing = new Uint8Array();
+const actionNames = [
+  'REGISTER',
+  'RESERVE',
+  'RELEASE',
+  'CLEAR',
+  'PREEMPT',
+  'PREEMPT AND ABORT',
+  'REGISTER AND IGNORE',
+];
 
 /** An answer with sense data. */
 export function check(key: number, asc: number, ascq = 0): ScsiAnswer {
@@ -22,6 +31,8 @@ export class FakeLun {
   isFull = false;
   /** Whether a write to an allocated block needs no space. */
   overwritesInPlace = true;
+  /** Receives a description of each command that changes registrations or the reservation. */
+  onChange: ((text: string) => void) | undefined;
   /** The registration that holds the reservation. */
   #holder: string | undefined;
   #keeps = false;
@@ -65,8 +76,12 @@ export class FakeLun {
     switch (operation) {
       case 0x5e:
         return { status: 0, data: second === 0 ? this.#describeKeys() : this.#describeHolder() };
-      case 0x5f:
-        return this.#change(path, second & 31, Buffer.from(dataOut));
+      case 0x5f: {
+        const answer = this.#change(path, second & 31, Buffer.from(dataOut));
+        const keys = [...this.keys.values()].map((key) => key.slice(-1)).sort();
+        this.onChange?.(`${path}: ${actionNames[second & 31]}, status ${answer.status}, hosts ${keys}`);
+        return answer;
+      }
       case 0x9e:
         // 4096 blocks of 4096 bytes.
         return { status: 0, data: Buffer.from(`${'0000000000000fff00001000'}${'00'.repeat(20)}`, 'hex') };

@@ -90,6 +90,8 @@ export class Corosync {
   join(id: number): Group {
     const node = this.#node(id);
     if (!node.isUp || node.seen.length === 0) throw gone();
+    // A join is a message, so it waits while corosync misses a member.
+    if (this.#hearing(node).length < node.seen.length) throw gone();
     const events = new EventQueue<GroupEvent>();
     node.monitor = events;
     const self = memberOf(node);

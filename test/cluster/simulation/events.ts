@@ -12,6 +12,8 @@ const longOutage = 90_000;
 /** Milliseconds until a lost host is fenced, and until the monitors have checked each LUN. */
 const fenceTime = 5_000;
 const checkTime = 4_000;
+/** Milliseconds; the login timeout of open-iscsi. */
+const reconnectTime = 15_000;
 
 export interface Event {
   readonly at: number;
@@ -107,18 +109,17 @@ const kinds = {
     };
   },
   'a host loses the storage': cutStorage,
-  'the array restarts': (pool) => {
-    pool.hasStorageFault = true;
-    for (const { weather } of pool.luns) weather.isSilent = true;
-    const began = pool.clock.now;
+  'the array restarts': restartArray,
+  'the array restarts, and one host connects later than the others': (pool, event) => {
+    const end = restartArray(pool);
+    const paths = [...hostOf(pool, event).paths.values()].flat();
     return () => {
-      for (const path of pool.hosts.flatMap(({ paths }) => [...paths.values()].flat()))
-        path.noteRestart(began);
-      pool.forget(began);
-      for (const { lun, weather } of pool.luns) {
-        lun.losePower();
-        weather.isSilent = false;
-      }
+      const late = paths.filter(({ state }) => state === 'well');
+      end();
+      for (const path of late) path.state = 'silent';
+      pool.clock.after(reconnectTime, () => {
+        for (const path of late) path.state = 'well';
+      });
     };
   },
   'a LUN forgets its registrations': (pool, event) => {
@@ -197,6 +198,20 @@ function restartMonitor(pool: Pool, event: Event): undefined {
   if (pool.hasForgotten || pool.luns.some(({ weather }) => weather.isSilent)) host.mayLose = true;
   host.isUpgraded = true;
   host.startMonitor();
+}
+
+function restartArray(pool: Pool): () => void {
+  pool.hasStorageFault = true;
+  for (const { weather } of pool.luns) weather.isSilent = true;
+  const began = pool.clock.now;
+  return () => {
+    for (const path of pool.hosts.flatMap(({ paths }) => [...paths.values()].flat())) path.noteRestart(began);
+    pool.forget(began);
+    for (const { lun, weather } of pool.luns) {
+      lun.losePower();
+      weather.isSilent = false;
+    }
+  };
 }
 
 function endAll(ends: readonly (() => void)[]): () => void {

@@ -5,6 +5,8 @@ import type { SimulatedLun, SimulatedPath } from './storage.ts';
 
 /** Milliseconds. */
 const attachPause = 5_000;
+/** Until an admin restarts a host that has lost an SR without a fence. */
+const adminTime = 300_000;
 /** Linux aborts a slower write. */
 const slowWrite = 14_000;
 
@@ -71,6 +73,8 @@ export class Guest {
   #write(path: SimulatedPath, { isLate = false } = {}): void {
     const [pool, { id, lun, replayed, weather }] = [this.#pool, this.#lun];
     if (!lun.takesWrite(path.registration)) {
+      // A port that gets the LUN later cannot be refused (docs/fencing.md).
+      this.#host.mayLose ||= path.hasLackedLun && lun.keys.size >= lun.room;
       this.#loseSr(isLate);
       return;
     }
@@ -94,5 +98,8 @@ export class Guest {
       pool.fault(`a flush of a guest on host${host.id} to ${id} is lost`);
     if (!host.mayLose) pool.fault(`host${host.id} was healthy and loses ${id}`);
     host.mayLose = true;
+    pool.clock.after(adminTime, () => {
+      if (!this.#isOver && !pool.isFenced(this.#life)) host.end();
+    });
   }
 }

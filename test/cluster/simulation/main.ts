@@ -1,7 +1,8 @@
 /**
- * `node main.ts [--seed N] [--pools N] [--seconds N] [--without RULE]` simulates pools with random faults (test/README.md). Each pool has a
+ * `node main.ts [--seed N] [--pools N] [--seconds N] [--without RULE] [--commands]` simulates pools with random faults (test/README.md). Each pool has a
  * seed of its own. For the first 5 pools that fail, it prints the fewest faults that cause the failure. `--seed N --pools 1` repeats a pool.
  * `--without` removes one of the rules in rules.ts, and stops at the first failure.
+ * `--commands` adds each change of a registration or reservation to the story of a failure.
  *
  * The last line is `N pools, N failed`.
  */
@@ -16,6 +17,7 @@ const { values } = parseArgs({
     pools: { type: 'string', default: 'Infinity' },
     seconds: { type: 'string', default: 'Infinity' },
     without: { type: 'string' },
+    commands: { type: 'boolean', default: false },
   },
 });
 if (values.without !== undefined) removeRule(values.without);
@@ -39,6 +41,7 @@ posix().syslog = (_priority, text) => pool.tell(`  ${text}`);
 async function live(seed: number, events?: Events): Promise<InstanceType<typeof Pool>> {
   clock.clear();
   pool = new Pool(clock, new Random(seed));
+  if (values.commands) for (const { lun } of pool.luns) lun.onChange = (text) => pool.tell(`    ${text}`);
   const chosen = chooseEvents(pool);
   const happening = events ?? chosen;
   for (const host of pool.hosts) host.start();

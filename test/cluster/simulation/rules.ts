@@ -96,7 +96,17 @@ export const rules: Readonly<Record<string, Removal>> = {
     'await lun.removeFenced(paths, found.others);',
     '',
   ],
-  'reset a host that has lost a LUN': ['monitor/luns.ts', '>= this.#host.storageTimeout', '>= Infinity'],
+  'reset a host that has lost a LUN': ['monitor/luns.ts', 'if (hasLasted(lun.reachedSince))', 'if (false)'],
+  'give a host time to connect after an outage of the array': [
+    'monitor/luns.ts',
+    'if (hasLasted(lun.reachedSince))',
+    'if (true)',
+  ],
+  'check the paths if the LUN has fewer registrations': [
+    'monitor/lun-registration.ts',
+    'own < accepted.length',
+    'false',
+  ],
   'keep a host if no other host reaches the LUN': [
     'monitor/luns.ts',
     'await this.#contact.inTouch().peers.ask({ reach: scsiId });',

@@ -42,6 +42,8 @@ export function makeLun(id: string, random: Random, isPolite: boolean): Simulate
 export class SimulatedPath implements LunPath {
   readonly name: string;
   readonly registration: string;
+  /** Whether its port has answered a command without the LUN. */
+  hasLackedLun = false;
   readonly #path: FakePath;
   readonly #clock: Clock;
   readonly #random: Random;
@@ -110,6 +112,7 @@ export class SimulatedPath implements LunPath {
       }
       await this.#clock.sleep(500);
     }
+    this.hasLackedLun ||= this.state === 'none';
     if (this.state === 'none') return check(5, 0x25);
     if (weather.isRough && this.#random.below(3) === 0) return check(0x0b, 0x47);
     if (weather.slowness === 0) return await this.#path.command(block, transfer);
