@@ -1,7 +1,7 @@
 import { strict as assert } from 'node:assert';
 import type { LunName } from '../lab/target.ts';
 import type { Scenario } from './scenario.ts';
-import { completeCluster, formCluster, startCluster } from './support/cluster.ts';
+import { formCluster } from './support/cluster.ts';
 import { eventually } from './support/eventually.ts';
 import type { Host } from './support/host.ts';
 import { type Load, startLoad } from './support/load.ts';
@@ -44,9 +44,8 @@ export const manyLosses: Scenario = {
         for (const load of loads) await load.stop();
         assert.equal(await survivor.bootId(), boot, `${survivor.name} was reset, and was well`);
         await start;
-        await startCluster(lost);
-        await completeCluster(hosts, 120);
-        await attachSr([lost], sr);
+        // The cluster starts at boot, so the host only has to repeat the attach, as xapi does.
+        await eventually('its SR', { within: 240 }, () => attachSr([lost], sr));
         const refused = calls.answers.filter(({ refusal }) => refusal !== undefined).length;
         return `${calls.answers.length} rounds of calls so far, ${refused} refused`;
       });
