@@ -2,6 +2,7 @@
 import { tokenTimeout } from './corosync.ts';
 import { storageTimeout } from './host.ts';
 import type { Pool } from './pool.ts';
+import type { SimulatedPath } from './storage.ts';
 
 /** Seconds in which faults begin. */
 const period = 60;
@@ -272,9 +273,18 @@ function cutStorage(pool: Pool, event: Event): () => void {
   };
 }
 
+function areLost(paths: readonly SimulatedPath[]): boolean {
+  return paths.every(({ state }) => state !== 'well');
+}
+
 function noteLostPath(pool: Pool): void {
-  const byLun = pool.hosts.flatMap(({ paths }) => [...paths.values()]);
-  pool.hasStorageFault ||= byLun.some((paths) => paths.every(({ state }) => state !== 'well'));
+  for (const host of pool.hosts.filter(({ paths }) => [...paths.values()].some(areLost))) {
+    pool.hasStorageFault = true;
+    const { life } = host;
+    pool.clock.after(storageTimeout / 2, () => {
+      host.mayLose ||= host.life === life && [...host.paths.values()].some(areLost);
+    });
+  }
 }
 
 export function chooseEvents({ random, isUpgrading, hosts }: Pool): readonly Event[] {

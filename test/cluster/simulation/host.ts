@@ -32,7 +32,8 @@ export class SimulatedHost {
   isUpgraded: boolean;
   #thaw: PromiseWithResolvers<void> | undefined;
   #monitor: Monitor | undefined;
-  #monitorStartedAt = Number.NEGATIVE_INFINITY;
+  /** The LUNs that were in use when the monitor started. */
+  #inherited: readonly string[] = [];
   #ending = new AbortController();
   readonly paths = new Map<string, readonly SimulatedPath[]>();
   readonly guests = new Map<string, Guest>();
@@ -52,7 +53,7 @@ export class SimulatedHost {
 
   /** Whether the monitor has just restarted and has not read the registrations yet. */
   get hasNewMonitor(): boolean {
-    return this.#pool.clock.now - this.#monitorStartedAt < 100;
+    return this.#inherited.some((id) => this.#monitor?.luns.lastReading(id) === undefined);
   }
 
   get isFrozen(): boolean {
@@ -109,7 +110,7 @@ export class SimulatedHost {
       : startReleasedMonitor(kernel, this.#pool.keyOf(this.id));
     this.toolstack?.connect(monitor, kernel.reset, signal);
     this.#monitor = monitor;
-    this.#monitorStartedAt = this.#pool.clock.now;
+    this.#inherited = [...this.#guarded.keys()];
     for (const follow of [
       monitor.followCluster(signal),
       monitor.luns.watch(signal),
