@@ -127,6 +127,12 @@ export class Pool {
     return stalled.length > 1 ? stalled : [];
   }
 
+  /** Whether a LUN has forgotten a host, and another host has registered there first (docs/fencing.md). */
+  #isOvertaken({ id }: SimulatedHost): boolean {
+    const lists = this.luns.map(({ lun }) => [...lun.keys.values()]);
+    return this.hasForgotten && lists.some((keys) => keys.length > 0 && !keys.includes(this.keyOf(id)));
+  }
+
   /** Acts as dlm after a change of membership: the first host with quorum fences the lost hosts. */
   #fenceTheLost(): void {
     const alive = this.hosts.filter(({ isAlive, isFrozen, hasJoined }) => isAlive && !isFrozen && hasJoined);
@@ -138,6 +144,8 @@ export class Pool {
       host.lostQuorumAt = this.clock.now;
       host.mayLose ||= this.hasForgotten;
     }
+    for (const { host, seen } of views)
+      host.mayLose ||= this.isPair && seen.length === 1 && this.#isOvertaken(host);
     if (quorate.length === 0 && alive.length > 1) {
       this.undecided = new Set(alive.map(({ life }) => life));
       for (const host of alive) host.mayLose = true;
