@@ -34,6 +34,11 @@ it('tells gfs2 which locks to release, and reports a missing debugfs', () => {
     writeFileSync(join(sys, 'kernel/debug/dlm/abc_waiters'), 'a7 2 2        2            917e\n');
     expect(repairLockModes('pool:abc', sys)).toBe(1);
     expect(readFileSync(request, 'utf8')).toBe(`2:${0x917e} EX`);
+    // gfs2 answers with the same error for a lock that it has dropped.
+    rmSync(join(sys, 'fs/gfs2/pool:abc'), { recursive: true });
+    expect(repairLockModes('pool:abc', sys)).toBe(0);
+    mkdirSync(request, { recursive: true });
+    expect(() => repairLockModes('pool:abc', sys)).toThrow('EISDIR');
   } finally {
     rmSync(sys, { recursive: true });
   }

@@ -43,7 +43,17 @@ export function repairLockModes(filesystem: string, sys: string = hostPaths.sys)
     ...waitingFiles(readText(`${folder}/${lockspace}_waiters`) ?? ''),
     ...filesWithoutMode(readText(`${folder}/${lockspace}_locks`) ?? ''),
   ]);
-  // gfs2 handles this like a request of another host for exclusive access.
-  for (const inode of inodes) writeFileSync(`${sys}/fs/gfs2/${filesystem}/demote_rq`, `2:${inode} EX`);
-  return inodes.size;
+  return [...inodes].filter((inode) => requestRelease(`${sys}/fs/gfs2/${filesystem}`, inode)).length;
+}
+
+/** Returns false if gfs2 has dropped the lock meanwhile. */
+function requestRelease(folder: string, inode: bigint): boolean {
+  try {
+    // gfs2 handles this like a request of another host for exclusive access.
+    writeFileSync(`${folder}/demote_rq`, `2:${inode} EX`);
+    return true;
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return false;
+    throw error;
+  }
 }
