@@ -1,19 +1,24 @@
 import { strict as assert } from 'node:assert';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { LunName } from '../lab/target.ts';
 import type { Scenario } from './scenario.ts';
 import { completeCluster, formCluster, startCluster, stopCluster } from './support/cluster.ts';
 import { eventually } from './support/eventually.ts';
+import { becomesHealthy } from './support/health.ts';
 import { attachSr, detachSr } from './support/sr.ts';
 import { temporarySr } from './support/temporary-sr.ts';
 
 const lun: LunName = { target: 'pool', number: 1 };
 const reservations = `/sys/kernel/config/target/core/iblock_0/${lun.target}-${lun.number}/pr`;
+/** Seconds. The outage is longer than a host may lack a LUN that other hosts reach. */
+const outage = 150;
+const delay = 20;
 
 export const habits: Scenario = {
   letter: 'y',
-  title: 'a clock steps, a watchdog is short, and a host detaches',
+  title: 'a clock steps, a watchdog is short, the array is away, and a host detaches',
   proves:
-    'a host attaches an SR after its clock was set, and survives a stall of its monitor; the array keeps registrations through a power loss after another host has detached',
+    'a host attaches an SR after its clock was set, and survives a stall of its monitor and a long outage of the array; the array keeps registrations through a power loss after another host has detached',
   hosts: 2,
   async run(stage) {
     const { hosts, host, step, afterwards, vagrant } = stage;
@@ -47,6 +52,22 @@ export const habits: Scenario = {
       await stays.sh('systemctl kill -s STOP gfs2-sr-pool; sleep 15; systemctl kill -s CONT gfs2-sr-pool');
       assert.equal(await stays.bootId(), boot, `${stays.name} was reset, and was well`);
       return `not reset; its watchdog has ${(await stays.sh('cat /sys/class/watchdog/watchdog0/timeout')).trim()} s`;
+    });
+
+    await step(`the array is away for ${outage} s, and ${leaves.name} connects ${delay} s late`, async () => {
+      const boots = await Promise.all(hosts.map((each) => each.bootId()));
+      for (const { machine } of hosts) {
+        afterwards(() => machine.heal('lab-storage'));
+        await machine.cut('lab-storage', { carrier: 'kept' });
+      }
+      await sleep(outage * 1000);
+      await stays.machine.heal('lab-storage');
+      await becomesHealthy(stays, sr);
+      await sleep(delay * 1000);
+      for (const { machine } of hosts.slice(1)) await machine.heal('lab-storage');
+      for (const each of hosts) await becomesHealthy(each, sr);
+      assert.deepEqual(await Promise.all(hosts.map((each) => each.bootId())), boots, 'a host was reset');
+      return 'no host is reset';
     });
 
     await step(`${leaves.name} detaches the SR`, async () => {
