@@ -14,6 +14,7 @@ const replayTime = 50;
 const refencePause = 1_000;
 const agentStart = 3_000;
 const openTime = 4_000;
+const slowReading = 30_000;
 
 export class Pool {
   readonly clock: Clock;
@@ -63,9 +64,11 @@ export class Pool {
   /**
    * Notes that an array has forgotten its registrations. Hosts without quorum or with a new monitor may then be reset.
    *
-   * @param since when the array last answered.
+   * @param answeredAt when the array last answered.
    */
-  forget(since = this.clock.now): void {
+  forget(answeredAt = this.clock.now): void {
+    const isSlow = this.luns.some(({ weather }) => weather.slowness > 0);
+    const since = answeredAt - (isSlow ? slowReading : 0);
     this.hasForgotten = true;
     this.hasStorageFault = true;
     this.#forgotAt = this.clock.now;
@@ -147,7 +150,8 @@ export class Pool {
     for (const { host, seen } of views)
       host.mayLose ||= this.isPair && seen.length === 1 && this.#isOvertaken(host);
     if (quorate.length === 0 && alive.length > 1) {
-      this.undecided = new Set(alive.map(({ life }) => life));
+      const isSplit = views.some(({ seen }) => alive.some(({ id }) => !seen.includes(id)));
+      if (isSplit) this.undecided = new Set(alive.map(({ life }) => life));
       for (const host of alive) host.mayLose = true;
     }
     // A lost host that returns without a restart has stale locks. The dlm of the other hosts stops it.
