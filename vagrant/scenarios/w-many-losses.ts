@@ -13,6 +13,8 @@ import { startWork, stopWork } from './support/work.ts';
 const lun: LunName = { target: 'pool', number: 1 };
 const losses = Number(process.env.LAB_LOSSES ?? 5);
 const readers = 2;
+/** A new file can get the inode of a volume that the survivor has destroyed. */
+const candidates = 8;
 
 export const manyLosses: Scenario = {
   letter: 'w',
@@ -35,7 +37,7 @@ export const manyLosses: Scenario = {
     const boot = await survivor.bootId();
     for (let loss = 1; loss <= losses; loss++) {
       await step(`loss ${loss} of ${losses}`, async () => {
-        const loads = await readBothWays(survivor, lost, sr);
+        const loads = await readBothWays(survivor, lost, sr, loss);
         await readOn(loads);
         await lost.machine.powerCut();
         const start = lost.machine.start();
@@ -63,20 +65,35 @@ async function useVolumes(host: Host, sr: Sr): Promise<void> {
 }
 
 /** Reads files on a host, alternating between direct I/O and cached reads. The other host is the master of their locks. */
-async function readBothWays(reader: Host, owner: Host, sr: Sr): Promise<readonly Load[]> {
-  const folder = `${reader.mountPoint(sr.uuid)}/read-both-ways`;
-  await owner.sh(
-    'rm -rf "$1"; mkdir "$1"; for i in $(seq "$2"); do head -c 16k /dev/zero >"$1/$i"; done; sync -f "$1"',
-    [folder, String(readers)],
-  );
+async function readBothWays(reader: Host, owner: Host, sr: Sr, loss: number): Promise<readonly Load[]> {
+  // The files of earlier losses stay, because the reader is the master of their inodes' locks now.
+  const folder = `${reader.mountPoint(sr.uuid)}/read-both-ways-${loss}`;
+  await owner.sh('mkdir "$1"; for i in $(seq "$2"); do head -c 16k /dev/zero >"$1/$i"; done; sync -f "$1"', [
+    folder,
+    String(candidates),
+  ]);
+  const files = await listRemoteFiles(reader, folder);
+  assert(files.length >= readers, `${owner.name} is the master of only ${files.length} locks`);
   const read = (how: string): string => `dd if="$1" bs=4k count=1 ${how} of=/dev/null status=none`;
-  const numbers = Array.from({ length: readers }, (_, index) => index + 1);
   return await Promise.all(
-    numbers.map((number) =>
-      startLoad(reader, `reader-${number}`, `${read('iflag=direct')} && ${read('')}`, [
-        `${folder}/${number}`,
-      ]),
-    ),
+    files
+      .slice(0, readers)
+      .map((file, index) =>
+        startLoad(reader, `reader-${index}`, `${read('iflag=direct')} && ${read('')}`, [file]),
+      ),
+  );
+}
+
+/** The files of a folder whose locks have another host as their master. */
+async function listRemoteFiles(host: Host, folder: string): Promise<readonly string[]> {
+  const files = await host.sh('stat -c "%i %n" "$1"/*', [folder]);
+  const locks = await host.sh('cat /sys/kernel/debug/dlm/*_locks');
+  // The last columns are the master, which is 0 for this host, and the length and text of the lock's name.
+  const remote = Array.from(locks.matchAll(/ [1-9]\d* 24 " +2 +([0-9a-f]+)"/g), ([, inode]) =>
+    BigInt(`0x${inode}`),
+  );
+  return Array.from(files.matchAll(/^(\d+) (.+)$/gm)).flatMap(([, inode = '', file = '']) =>
+    remote.includes(BigInt(inode)) ? [file] : [],
   );
 }
 
