@@ -38,6 +38,12 @@ it('reports that a host is lost, and that dlm recovers its locks', () => {
   ).toHaveLength(3);
 });
 
+it("asks for a repair if XCP-ng's gfs2 reports a lock without a mode", () => {
+  expect(eventsOf(['3,2210,3277591591,-;gfs2: fsid=lab:e336b40c93924a60.0: lm_lock ret -22'])).toEqual([
+    'recovery',
+  ]);
+});
+
 it('reports that an array runs out of space, but not what was logged before the monitor started', () => {
   const line =
     '4,1300,149944359,-;sd 3:0:0:1: Warning! Received an indication that the LUN reached a thin provisioning soft threshold.';

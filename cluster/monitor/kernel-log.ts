@@ -34,6 +34,8 @@ export class KernelLog {
     if (refusedBy !== undefined) return this.#isNew(line) ? { refusedBy } : undefined;
     // A host is lost, or dlm recovers the locks of a lockspace that a host has left.
     if (/\bdlm: (closing connection to node|\S+: dlm_recover \d)/.test(line)) return 'recovery';
+    // XCP-ng's gfs2 does not crash on a lock without a mode. It fails each request for that lock until the lock is repaired.
+    if (/\bgfs2: fsid=\S+: lm_lock ret -22\b/.test(line)) return 'recovery';
     // Only a crash has a counter such as [#1]. A warning has the same lines otherwise. The module follows in the line with RIP.
     if (/: [0-9a-f]+ \[#\d+\]/.test(line)) this.#isCrash = true;
     if (!this.#isCrash || !/\b(RIP|pc) ?: /.test(line)) return undefined;

@@ -3,8 +3,8 @@
  *
  * gfs2 locks a file in one mode for cached reads and in another mode for direct I/O. Each lock has a master: one of the hosts. If the
  * master leaves while another host converts the lock between these modes, Linux before 6.13 forgets the mode (fixed by f74dacb4c811,
- * "dlm: fix recovery of middle conversions"). The next conversion then crashes the kernel in gfs2. Releasing the lock first avoids the
- * crash, because dlm accepts a release in any mode.
+ * "dlm: fix recovery of middle conversions"). The next conversion then crashes the kernel in gfs2, or fails on XCP-ng. Releasing the lock
+ * first avoids that, because dlm accepts a release in any mode.
  */
 import { existsSync, writeFileSync } from 'node:fs';
 import { hostPaths } from '../../src/host-paths.ts';
