@@ -21,7 +21,7 @@ export function callPath(name: CallName, scheme?: string): string {
 export interface CallOptions {
   /** Of a datapath plugin; the volume plugin's call unless told. */
   readonly scheme?: string;
-  /** Milliseconds; 180,000 unless told. */
+  /** Milliseconds; 300,000 unless told. */
   readonly timeout?: number;
   /** A folder on the host with another installation of the plugins. */
   readonly installation?: string;
@@ -59,7 +59,7 @@ export class Host {
   async call<N extends CallName>(
     name: N,
     parameters: Parameters<N>,
-    { scheme, timeout = 180_000, installation = '', environment = {} }: CallOptions = {},
+    { scheme, timeout = 300_000, installation = '', environment = {} }: CallOptions = {},
   ): Promise<Result<N>> {
     const variables = Object.entries(environment).map(([key, value]) => `${key}=${value}`);
     const words = [`${installation}${callPath(name, scheme)}`, '--json'];
