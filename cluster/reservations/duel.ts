@@ -10,6 +10,7 @@ import {
   preempt,
   readRegistrations,
   register,
+  registerAll,
   requireAllPaths,
   reserve,
   unregister,
@@ -73,13 +74,22 @@ export async function returnToLun(
 ): Promise<readonly string[] | undefined> {
   // Check this first, because writes that are still under way would succeed after the registration.
   if (await wasFenced(paths, place, key)) return undefined;
-  if (isCutOff) await requireAllPaths(paths);
-  const registered = await register(paths, key);
-  if (isCutOff) await reserve(paths, key);
+  const registered = isCutOff ? await claim(paths, key) : await register(paths, key);
   const { reservation } = await readRegistrations(paths, key);
   const isOvertaken = isCutOff && reservation?.key !== key;
   // The other host may have fenced this one at the same time.
   if (!isOvertaken && !(await wasFenced(paths, place, key))) return registered;
   await unregister(paths, key);
   return undefined;
+}
+
+/** Registers all used paths, and reserves the LUN. After the reservation, a write by an unregistered path would fail. */
+async function claim(paths: readonly LunPath[], key: Key): Promise<readonly string[]> {
+  await requireAllPaths(paths);
+  const registered = await registerAll(paths, key).catch(async (error: unknown) => {
+    await unregister(paths, key);
+    throw error;
+  });
+  await reserve(paths, key);
+  return registered;
 }

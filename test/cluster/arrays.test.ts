@@ -11,6 +11,7 @@ import {
   register,
   registerAll,
   reserve,
+  returnToLun,
   unregister,
 } from '../../cluster/reservations/index.ts';
 import { check, FakeLun, FakePath } from './fake-lun.ts';
@@ -89,6 +90,12 @@ it('fences the second of two hosts even if the first path is not registered', as
   await reserve([b], own);
   await fenceOnLun([a, b], { key: own, place: 0 }, { key: other, place: 1 });
   expect([...lun.keys.values()]).toEqual([own]);
+});
+
+it('does not reserve a LUN that has forgotten two hosts, and has no room for all paths of the survivor', async () => {
+  lun.room = 1;
+  await expect(returnToLun([a, b], { key: own, place: 0 }, true)).rejects.toThrow('no more registrations');
+  expect([lun.isReserved, lun.keys.size]).toEqual([false, 0]);
 });
 
 /** The LUNs of node 1 of three. `registerUsers` stands for the other hosts, and answers the nodes that have registered. */
