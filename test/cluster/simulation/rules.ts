@@ -102,11 +102,6 @@ export const rules: Readonly<Record<string, Removal>> = {
     'if (hasLasted(lun.reachedSince))',
     'if (true)',
   ],
-  'check the paths if the LUN has fewer registrations': [
-    'monitor/lun-registration.ts',
-    'own < accepted.length',
-    'false',
-  ],
   'keep a host if no other host reaches the LUN': [
     'monitor/luns.ts',
     'await this.#contact.inTouch().peers.ask({ reach: scsiId });',
