@@ -28,6 +28,8 @@ export class SimulatedHost {
   hasSlept = false;
   lostQuorumAt = Number.NEGATIVE_INFINITY;
   hasDlm = true;
+  /** Whether it has lost its only peer after that peer had registered on a LUN that forgot both (docs/fencing.md). */
+  isOvertaken = false;
   /** Whether it has the current monitor. Otherwise it has the released one. */
   isUpgraded: boolean;
   #thaw: PromiseWithResolvers<void> | undefined;
@@ -83,6 +85,7 @@ export class SimulatedHost {
     this.hasPower = true;
     this.#thaw = undefined;
     this.hasSlept = false;
+    this.isOvertaken = false;
     this.hasDlm = true;
     this.#guarded.clear();
     for (const each of this.#pool.luns) {
@@ -123,14 +126,15 @@ export class SimulatedHost {
     const pool = this.#pool;
     pool.tell(`host${this.id} is reset: ${why}`);
     // With high availability, a host cannot wait without the other hosts and the storage.
+    const lacksStorage = pool.hasStorageFault || pool.luns.some(({ weather }) => weather.slowness > 0);
     const isIsolated =
-      pool.hasHa && pool.corosync.seenBy(this.id).length * 2 <= pool.hosts.length && pool.hasStorageFault;
+      pool.hasHa && pool.corosync.seenBy(this.id).length * 2 <= pool.hosts.length && lacksStorage;
     if (!this.mayLose && !isIsolated) pool.fault(`host${this.id} was healthy and is reset: ${why}`);
     this.end();
     // Three or more hosts are all reset if the array has forgotten its registrations while they were separated.
     if (
-      (pool.isPair || !pool.hasForgotten) &&
-      !(pool.hasHa && (pool.hasStorageFault || this.hasSlept)) &&
+      (pool.isPair ? !this.isOvertaken : !pool.hasForgotten) &&
+      !(pool.hasHa && (lacksStorage || this.hasSlept)) &&
       pool.hosts.every(({ isAlive, hasPower }) => !isAlive && hasPower)
     )
       pool.fault('all hosts are off');

@@ -147,8 +147,11 @@ export class Pool {
       host.lostQuorumAt = this.clock.now;
       host.mayLose ||= this.hasForgotten;
     }
-    for (const { host, seen } of views)
-      host.mayLose ||= this.isPair && seen.length === 1 && this.#isOvertaken(host);
+    for (const { host, seen } of views) {
+      host.isOvertaken ||=
+        this.isPair && seen.length === 1 && !this.isFenced(host.life) && this.#isOvertaken(host);
+      host.mayLose ||= host.isOvertaken;
+    }
     if (quorate.length === 0 && alive.length > 1) {
       const isSplit = views.some(({ seen }) => alive.some(({ id }) => !seen.includes(id)));
       if (isSplit) this.undecided = new Set(alive.map(({ life }) => life));
