@@ -62,7 +62,10 @@ export const habits: Scenario = {
       }
       await sleep(outage * 1000);
       await stays.machine.heal('lab-storage');
-      await becomesHealthy(stays, sr);
+      // Calls on the SR still wait, because the other host has locks that it cannot release.
+      await eventually(`the sessions of ${stays.name}`, { within: 120 }, async () =>
+        assert((await stays.sessions()).every(({ state }) => state === 'LOGGED_IN')),
+      );
       await sleep(delay * 1000);
       for (const { machine } of hosts.slice(1)) await machine.heal('lab-storage');
       for (const each of hosts) await becomesHealthy(each, sr);
