@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { QuorumView } from './quorum-view.ts';
 import { Stalemate } from './stalemate.ts';
 
-/** Node 3 of three, whose dlm waits for a decision. */
+/** Starts node 3 of three. Its dlm waits for a decision. */
 function startHost(present: readonly number[]) {
   const quorum = new QuorumView();
   quorum.count({ hosts: 3, twoNode: false, members: [1, 2, 3].map((nodeId) => ({ nodeId })) });

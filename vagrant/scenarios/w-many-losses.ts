@@ -84,7 +84,7 @@ async function readBothWays(reader: Host, owner: Host, sr: Sr, loss: number): Pr
   );
 }
 
-/** The files of a folder whose locks have another host as their master. */
+/** Lists a folder's files if another host is the master of their locks. */
 async function listRemoteFiles(host: Host, folder: string): Promise<readonly string[]> {
   const files = await host.sh('stat -c "%i %n" "$1"/*', [folder]);
   const locks = await host.sh('cat /sys/kernel/debug/dlm/*_locks');
