@@ -50,10 +50,17 @@ const killOnlyWhenSure = `
 Environment=LD_PRELOAD=${library} GFS2_SR_PRELOAD=${library}
 `;
 
+/** Fence agents inherit the priority. All hosts wait for the locks of a lost host until its agent has ended. */
+const promptFence = `
+# A busy host must not delay a fence.
+[Service]
+Nice=-10
+`;
+
 /** The services below an SR, with the settings of each. */
 const services = {
   corosync: noManualStop,
-  dlm: `${noManualStop}${quickStop}${killOnlyWhenSure}`,
+  dlm: `${noManualStop}${quickStop}${killOnlyWhenSure}${promptFence}`,
   iscsid: '',
   multipathd: '',
 } as const;
