@@ -4,7 +4,7 @@ import type { Scenario } from './scenario.ts';
 import { readDigest, writeData } from './support/data.ts';
 import { eventually } from './support/eventually.ts';
 import type { Host } from './support/host.ts';
-import { programCommand, putPrograms } from './support/on-host.ts';
+import { programCommand, putProgram } from './support/on-host.ts';
 import type { Volume } from './support/smapi.ts';
 import { type ActiveDisk, activate, attachSr, detachSr, type Sr } from './support/sr.ts';
 import { createVolume, temporarySr } from './support/temporary-sr.ts';
@@ -126,7 +126,7 @@ export const full: Scenario = {
 async function startFilling(host: Host, sr: Sr): Promise<Filling> {
   const volume = await createVolume(host, sr, `of ${host.name}`, wanted);
   const disk = await activate(host, volume);
-  await putPrograms(host);
+  await putProgram(host, 'fill-disk');
   let last = '';
   const ended = host.exec(programCommand('fill-disk', [disk.device, host.name, String(wanted)]), {
     timeout: 3_600_000,

@@ -59,10 +59,11 @@ async function shutDown(hosts: readonly Host[], sr: Sr): Promise<string> {
 
 function describeLosses(losses: readonly Loss[]): string {
   const blocks = losses.reduce((sum, loss) => sum + loss.blocks, 0);
-  const rows = losses.map(({ what, lost, activeAfter, longestGap }) =>
+  const rows = losses.map(({ what, lost, recoveredAfter, activeAfter, longestGap }) =>
     [
       what.padEnd(28),
       `${lost} was lost`,
+      `its locks free after ${recoveredAfter.toFixed(0)} s`,
       `its disk elsewhere after ${activeAfter.toFixed(0)} s`,
       `longest gap of the others ${longestGap.toFixed(1)} s`,
     ].join('  '),

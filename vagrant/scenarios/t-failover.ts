@@ -20,12 +20,15 @@ export const failover: Scenario = {
     const sr = await temporarySr(stage, host(1), lun, 'the SR of scenario t');
     const losses: Loss[] = [];
     for (let round = 0; round < rounds; round += 1) losses.push(await loseHost(stage, sr, powerCut));
-    await step('seconds until the first write elsewhere', async () =>
-      losses
-        .map(({ writtenAfter }) => writtenAfter)
-        .sort((a, b) => a - b)
-        .map((seconds) => seconds.toFixed(1))
-        .join(' '),
-    );
+    await step('seconds until the locks are free', async () => listSorted(losses, 'recoveredAfter'));
+    await step('seconds until the first write elsewhere', async () => listSorted(losses, 'writtenAfter'));
   },
 };
+
+function listSorted(losses: readonly Loss[], time: 'recoveredAfter' | 'writtenAfter'): string {
+  return losses
+    .map((loss) => loss[time])
+    .sort((a, b) => a - b)
+    .map((seconds) => seconds.toFixed(1))
+    .join(' ');
+}

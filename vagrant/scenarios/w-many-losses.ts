@@ -6,7 +6,7 @@ import { eventually } from './support/eventually.ts';
 import type { Host } from './support/host.ts';
 import { type Load, startLoad } from './support/load.ts';
 import { startPolling } from './support/polling.ts';
-import { attachSr, type Sr } from './support/sr.ts';
+import { attachAfterBoot, attachSr, type Sr } from './support/sr.ts';
 import { createVolume, temporarySr } from './support/temporary-sr.ts';
 import { startWork, stopWork } from './support/work.ts';
 
@@ -46,8 +46,7 @@ export const manyLosses: Scenario = {
         for (const load of loads) await load.stop();
         assert.equal(await survivor.bootId(), boot, `${survivor.name} was reset, and was well`);
         await start;
-        // The cluster starts at boot, so the host only has to repeat the attach, as xapi does.
-        await eventually('its SR', { within: 240 }, () => attachSr([lost], sr));
+        await attachAfterBoot(lost, sr);
         const refused = calls.answers.filter(({ refusal }) => refusal !== undefined).length;
         return `${calls.answers.length} rounds of calls so far, ${refused} refused`;
       });

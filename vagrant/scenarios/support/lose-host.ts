@@ -4,7 +4,7 @@ import type { Stage } from '../scenario.ts';
 import { completeCluster, startCluster } from './cluster.ts';
 import { eventually } from './eventually.ts';
 import type { Host } from './host.ts';
-import { type ActiveDisk, activate, attachSr, type Sr } from './sr.ts';
+import { type ActiveDisk, activate, attachAfterBoot, attachSr, type Sr } from './sr.ts';
 import { startWork, stopWork, type Working } from './work.ts';
 import { checkBlocks, longestGap, startWriter } from './writer.ts';
 
@@ -21,6 +21,8 @@ export interface Fault {
 export interface Loss {
   readonly what: string;
   readonly lost: string;
+  /** Seconds from the fault until gfs2 had released the lost host's locks. The speed of the hosts matters little for that. */
+  readonly recoveredAfter: number;
   /** Seconds from the fault until the lost host's disk was active on another one, and until the first write there. */
   readonly activeAfter: number;
   readonly writtenAfter: number;
@@ -79,10 +81,16 @@ export async function loseHost({ hosts, step, afterwards }: Stage, sr: Sr, fault
   let working: readonly Working[] = [];
   afterwards(() => Promise.all(working.map(stopWork)));
   await step(`before ${struck.name} ${fault.what}`, async () => {
-    await attachSr(hosts, sr);
-    for (const each of hosts) working = [...working, await startWork(each, sr)];
-    for (const { writer } of working) await writer.more(20, 120);
-    return 'all hosts write to disks of their own';
+    await Promise.all(
+      hosts.map(async (each) => {
+        if (!(await each.hasMounted(sr.uuid))) await attachSr([each], sr);
+        const work = await startWork(each, sr);
+        working = [...working, work];
+        await work.writer.more(20, 120);
+      }),
+    );
+    const slowest = Math.max(...working.map(({ activationSeconds }) => activationSeconds));
+    return `all hosts write to disks of their own; an activation takes up to ${slowest.toFixed(1)} s`;
   });
   const boots = new Map(await Promise.all(hosts.map(async (each) => [each, await each.bootId()] as const)));
   const isReset = async (each: Host): Promise<boolean> => (await each.bootId()) !== boots.get(each);
@@ -95,7 +103,7 @@ export async function loseHost({ hosts, step, afterwards }: Stage, sr: Sr, fault
   working = working.filter((work) => work !== lost);
   let taken: ActiveDisk | undefined;
   const since = (): number => (Date.now() - struckAt) / 1000;
-  const times = { activeAfter: 0, writtenAfter: 0 };
+  const times = { recoveredAfter: 0, activeAfter: 0, writtenAfter: 0 };
   let blocks = 0;
   await step(`${struck.name} ${fault.what}: the disk of ${loser.name} on ${heir.name}`, async () => {
     taken = await eventually('its activation', { within: 240 }, () => activate(heir, lost.volume));
@@ -105,13 +113,15 @@ export async function loseHost({ hosts, step, afterwards }: Stage, sr: Sr, fault
       taken.device,
     ]);
     times.writtenAfter = since();
+    times.recoveredAfter = ((await lastRecovery(heir)) - struckAt) / 1000;
+    assert(times.recoveredAfter > 0, `${heir.name} has activated the disk without a recovery`);
     const seen = await checkBlocks(heir, taken.device, lost.writer);
     const writer = await startWriter(heir, taken.device);
     await writer.more(20, 120);
     await writer.stop();
     await checkBlocks(heir, taken.device, writer);
     blocks += lost.writer.count + writer.count;
-    return `active ${times.activeAfter.toFixed(1)} s later; ${seen}`;
+    return `recovered after ${times.recoveredAfter.toFixed(1)} s, active after ${times.activeAfter.toFixed(1)} s; ${seen}`;
   });
   await step(`${loser.name} comes back`, async () => {
     await fault.relieve(struck);
@@ -119,10 +129,8 @@ export async function loseHost({ hosts, step, afterwards }: Stage, sr: Sr, fault
       await loser.machine.waitForSsh();
       assert(await isReset(loser), 'it goes on as if nothing had been');
     });
-    await startCluster(loser);
-    await completeCluster(hosts, 120);
-    await attachSr([loser], sr);
-    return 'reset, in the cluster, and the SR attached';
+    await attachAfterBoot(loser, sr);
+    return 'reset, and the SR attached';
   });
   const gaps: number[] = [];
   await step('the others', async () => {
@@ -162,6 +170,15 @@ export async function loseAll({ hosts, step }: Stage, sr: Sr): Promise<void> {
     }
     return seen.join('; ');
   });
+}
+
+/** When gfs2 on a host has last ended a recovery, as Date.now() here. */
+async function lastRecovery(host: Host): Promise<number> {
+  const text = await host.sh(
+    'dmesg | grep "gfs2: .* recover generation .* done" | tail -n 1; cat /proc/uptime',
+  );
+  const [, logged, uptime] = /^\[ *([\d.]+)\].*\n([\d.]+)/.exec(text) ?? [];
+  return Date.now() - (Number(uptime) - Number(logged)) * 1000;
 }
 
 /** Waits until one of the hosts has started anew. */

@@ -1,28 +1,40 @@
 /** Programs of scenarios that run on a host itself, by the Node that is installed there. */
+import { createHash } from 'node:crypto';
 import { join } from 'node:path';
+import { buildSync } from 'esbuild';
 import type { ExecOptions, ExecResult } from '../../lib/index.ts';
 import type { Host } from './host.ts';
 
 const sources = join(import.meta.dirname, '../on-host');
-const folder = '/run/lab-on-host';
 const runtime = '/usr/libexec/gfs2-iscsi-sr/runtime';
+const compiled = new Map<string, string>();
 
-/** The words of a command that runs a program of the folder on-host, where {@link putPrograms} has put it. */
-export function programCommand(program: string, args: readonly string[]): readonly string[] {
-  return [
-    `${runtime}/loader`,
-    '--library-path',
-    runtime,
-    `${runtime}/node`,
-    `${folder}/${program}.ts`,
-    ...args,
-  ];
+/** Node could strip the types itself, but an emulated host needs 5 s for that at each start. */
+function compile(program: string): string {
+  const entryPoints = [join(sources, `${program}.ts`)];
+  const code =
+    compiled.get(program) ??
+    buildSync({ entryPoints, bundle: true, platform: 'node', format: 'esm', write: false })
+      .outputFiles.map(({ text }) => text)
+      .join('');
+  compiled.set(program, code);
+  return code;
 }
 
-/** Puts the programs on a host; they are gone when it starts anew. */
-export async function putPrograms(host: Host): Promise<void> {
-  await host.exec(['rm', '-rf', folder]);
-  await host.machine.upload(sources, folder);
+function pathOf(program: string): string {
+  return `/run/lab-${program}-${createHash('sha256').update(compile(program)).digest('hex').slice(0, 8)}.mjs`;
+}
+
+/** The words of a command that runs a program of the folder on-host, after {@link putProgram}. */
+export function programCommand(program: string, args: readonly string[]): readonly string[] {
+  return [`${runtime}/loader`, '--library-path', runtime, `${runtime}/node`, pathOf(program), ...args];
+}
+
+/** Copies a program to a host, which keeps it until its next boot. */
+export async function putProgram(host: Host, program: string): Promise<void> {
+  // The rename keeps a running copy whole.
+  const script = '[ -e "$1" ] || { cat >"$1.$$" && mv "$1.$$" "$1"; }';
+  await host.exec(['sh', '-c', script, 'sh', pathOf(program)], { input: compile(program) });
 }
 
 /** Runs a program on a host. */
@@ -32,6 +44,6 @@ export async function runProgram(
   args: readonly string[],
   options?: ExecOptions,
 ): Promise<ExecResult> {
-  await putPrograms(host);
+  await putProgram(host, program);
   return await host.exec(programCommand(program, args), options);
 }

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { blockSize } from '../on-host/blocks.ts';
 import { eventually } from './eventually.ts';
 import type { Host } from './host.ts';
-import { programCommand, putPrograms } from './on-host.ts';
+import { programCommand, putProgram } from './on-host.ts';
 import { CallFailed, type Volume } from './smapi.ts';
 import { activate } from './sr.ts';
 
@@ -53,7 +53,7 @@ export class Race {
 
   /** Has a host want the disk from now on. */
   async join(host: Host): Promise<void> {
-    await putPrograms(host);
+    await putProgram(host, 'append-records');
     const racer: Racer = { host, isLost: false };
     this.#running.set(
       racer,

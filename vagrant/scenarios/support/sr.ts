@@ -8,6 +8,7 @@ import {
   type TargetName,
   targets,
 } from '../../lab/target.ts';
+import { eventually } from './eventually.ts';
 import type { Host } from './host.ts';
 import type { ProbeRow, Volume } from './smapi.ts';
 
@@ -80,6 +81,11 @@ export async function createSr(
 /** Attaches an SR on hosts, all at once. */
 export async function attachSr(hosts: readonly Host[], { configuration }: Sr): Promise<void> {
   await Promise.all(hosts.map((host) => host.call('SR.attach', { configuration })));
+}
+
+/** Attaches an SR on a host that has just booted. Its cluster starts by itself, so this only repeats the call, as xapi does. */
+export async function attachAfterBoot(host: Host, sr: Sr): Promise<void> {
+  await eventually(`the SR on ${host.name}`, { within: 240 }, () => attachSr([host], sr));
 }
 
 /** Detaches an SR from hosts, one after the other; harmless where it is not attached. */

@@ -14,12 +14,16 @@ export interface Working {
   readonly volume: Volume;
   readonly disk: ActiveDisk;
   readonly writer: Writer;
+  /** How long the calls took that have activated the disk. */
+  readonly activationSeconds: number;
 }
 
 export async function startWork(host: Host, sr: Sr): Promise<Working> {
   const volume = await createVolume(host, sr, `of ${host.name}`, 16);
+  const started = performance.now();
   const disk = await activate(host, volume);
-  return { host, volume, disk, writer: await startWriter(host, disk.device, together) };
+  const activationSeconds = (performance.now() - started) / 1000;
+  return { host, volume, disk, activationSeconds, writer: await startWriter(host, disk.device, together) };
 }
 
 export async function stopWork({ disk, writer }: Working): Promise<void> {

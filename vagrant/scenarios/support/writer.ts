@@ -3,7 +3,7 @@ import { strict as assert } from 'node:assert';
 import { blockSize } from '../on-host/blocks.ts';
 import { eventually } from './eventually.ts';
 import type { Host } from './host.ts';
-import { programCommand, putPrograms } from './on-host.ts';
+import { programCommand, putProgram } from './on-host.ts';
 
 /** Blocks on a device, after which a writer begins again at the first place: 4 MiB. */
 const room = 1024;
@@ -36,7 +36,7 @@ export interface Writer {
 export async function startWriter(host: Host, device: string, together = 1): Promise<Writer> {
   const stamp = `${host.name}-${crypto.randomUUID()}`;
   const stopFile = `/run/lab-stop-${stamp}`;
-  await putPrograms(host);
+  await putProgram(host, 'write-blocks');
   const acknowledgements: Acknowledgement[] = [];
   let ended: { readonly failure?: unknown } | undefined;
   let count = 0;
@@ -92,7 +92,7 @@ export function longestGap({ acknowledgements }: Writer, from = 1): number {
 /** Compares what is on a device with what a writer said to be there; fails where something is missing. */
 export async function checkBlocks(host: Host, device: string, writer: Writer): Promise<string> {
   const { count } = writer;
-  await putPrograms(host);
+  await putProgram(host, 'check-blocks');
   const wrong = await host.sh(
     'dd if="$1" bs="$2" count="$3" iflag=direct,fullblock status=none | (shift 3; exec "$@")',
     [
