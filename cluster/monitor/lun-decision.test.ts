@@ -21,6 +21,7 @@ function standing(hosts: 2 | 3, history: 'in touch' | 'cut off' | 'was cut off')
 function facts(changes: Partial<LunFacts>): LunFacts {
   return {
     found: missing,
+    wasMissing: false,
     hasStrangers: false,
     seenAt: 1_000,
     quorum: standing(3, 'in touch'),
@@ -52,6 +53,12 @@ describe('a host of three', () => {
     const found = { ...missing, others: [peer] };
     expect(nextStep(facts({ found, quorum: standing(3, 'cut off') }))).toBe('reset');
     expect(nextStep(facts({ found, hearsPeers: false }))).toBe('reset');
+  });
+
+  it('trusts a registration that has failed half-way only if it has been in touch', () => {
+    const halfWay = { found: { ...missing, own: 1 }, wasMissing: true };
+    expect(nextStep(facts(halfWay))).toBe('register');
+    expect(nextStep(facts({ ...halfWay, quorum: standing(3, 'was cut off') }))).toBe('withdraw');
   });
 
   it('waits on an empty LUN as long as it cannot know', () => {

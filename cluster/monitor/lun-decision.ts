@@ -5,6 +5,8 @@ import type { QuorumView } from './quorum-view.ts';
 /** What a host knows about one of its LUNs. */
 export interface LunFacts {
   readonly found: Registrations;
+  /** Whether this host has missed its key, and has not finished a new registration since. A key on the LUN proves nothing then. */
+  readonly wasMissing: boolean;
   /** Whether another cluster has registered there. */
   readonly hasStrangers: boolean;
   /** When this host last saw its key there; monotonic. */
@@ -21,20 +23,22 @@ export interface LunFacts {
 /**
  * `keep`: the host is registered on at least one path. It registers the other paths.
  * `register`: the target has forgotten the host, which may register again.
+ * `withdraw`: a registration has failed half-way, and other hosts may have fenced this one before it. The host removes it.
  * `reset`: other hosts have fenced this one.
  * `wait`: the host cannot know whether it was fenced. Its registration could let a fenced host write.
  * `ask-peers`, `ask-note`: the host needs one more fact. A note that does not say "fenced" lets the host register.
  */
-export type LunStep = 'keep' | 'register' | 'reset' | 'wait' | 'ask-peers' | 'ask-note';
+export type LunStep = 'keep' | 'register' | 'withdraw' | 'reset' | 'wait' | 'ask-peers' | 'ask-note';
 
 export function nextStep(facts: LunFacts): LunStep {
   const { found, quorum, hearsPeers } = facts;
-  if (found.own > 0) return 'keep';
+  if (found.own > 0 && !facts.wasMissing) return 'keep';
   // The other cluster has taken over the SR.
   if (facts.hasStrangers) return 'reset';
   if (hearsPeers === undefined) return 'ask-peers';
   const isInDoubt = !hearsPeers || quorum.isCutOff || quorum.wasInDoubtSince(facts.seenAt);
   if (!isInDoubt) return 'register';
+  if (found.own > 0) return 'withdraw';
   if (hearsPeers && canUseNote(facts)) return 'ask-note';
   const isTaken = found.others.length > 0 || found.reservation !== undefined;
   return isTaken || (hearsPeers && !quorum.mayBeFenced) ? 'reset' : 'wait';

@@ -7,6 +7,7 @@ import {
   readRegistrations,
   reserve,
   returnToLun,
+  unregister,
 } from '../reservations/index.ts';
 import type { Contact } from './contact.ts';
 import { KeyedMutex } from './keyed-mutex.ts';
@@ -86,12 +87,20 @@ export class LunKeeper {
     lun.silentSince = undefined;
     lun.reachedSince = undefined;
     lun.isReserved = found.reservation !== undefined;
-    if (found.own === 0) this.writes.suspend(scsiId);
+    lun.wasMissing ||= found.own === 0;
+    if (lun.wasMissing) this.writes.suspend(scsiId);
     else lun.reading = { at: before, others: found.others };
     switch (await this.#decide(scsiId, lun, found)) {
       case 'reset':
         lun.state = { state: 'fenced', why: 'Others have taken this host from the LUN' };
         this.#host.reset(`Its registration on the LUN ${scsiId} was taken away`);
+        return;
+      case 'withdraw':
+        lun.state = {
+          state: 'unknown',
+          why: 'This host was cut off from the others while it registered again',
+        };
+        await unregister(paths, lun.key);
         return;
       case 'wait':
         lun.state = {
@@ -120,6 +129,7 @@ export class LunKeeper {
     const place = this.#contact.placeOf(this.#contact.facts?.nodeId);
     const facts = (hearsPeers: boolean | undefined): LunFacts => ({
       found,
+      wasMissing: lun.wasMissing,
       hasStrangers: this.#contact.strangers(found.others).length > 0,
       seenAt: lun.seenAt,
       quorum: this.#contact.quorum,
@@ -136,6 +146,7 @@ export class LunKeeper {
     const registered = await returnToLun(this.#host.pathsTo(scsiId), { key: lun.key, place }, mayBeFenced);
     if (registered === undefined) return 'reset';
     lun.restore(registered);
+    lun.wasMissing = false;
     log('warning', `the LUN ${scsiId} had forgotten both hosts, and this one continues there`);
     return 'return';
   }
@@ -154,6 +165,7 @@ export class LunKeeper {
   async #keep(scsiId: string, lun: LunRegistration, found: Registrations, before: number): Promise<void> {
     const paths = this.#host.pathsTo(scsiId);
     await lun.complete(paths, found);
+    lun.wasMissing = false;
     lun.seenAt = before;
     await lun.removeFenced(paths, found.others);
     if (mustSuspend(found, this.#contact.quorum)) {

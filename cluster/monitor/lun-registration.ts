@@ -19,6 +19,8 @@ export class LunRegistration {
   readonly key: Key;
   /** When this host last saw its key on the LUN; monotonic. */
   seenAt = Number.NEGATIVE_INFINITY;
+  /** Whether the key was missing, and no new registration has been finished since. */
+  wasMissing = false;
   /** The last reading that had this host's key: when it began, and the other keys. */
   reading: { readonly at: number; readonly others: readonly Key[] } | undefined;
   /** Since when the LUN does not answer; monotonic. */
