@@ -107,6 +107,10 @@ async function runOne(scenario: Scenario, { vagrant, hosts: names, print }: RunO
   try {
     await scenario.run(stage);
     failed = false;
+  } catch (error) {
+    // The clean-up can take minutes.
+    print(`  cleans up after: ${error instanceof Error ? error.message : String(error)}`);
+    throw error;
   } finally {
     for (const work of later) {
       // What failed first is what counts.
