@@ -7,6 +7,7 @@ import { text } from 'node:stream/consumers';
 import { log } from '../../src/posix/log.ts';
 import { messageOf } from '../../src/text/error-message.ts';
 import { fence, parseRequest } from './ipmi.ts';
+import { runAgent } from './run-agent.ts';
 
 async function main(): Promise<number> {
   try {
@@ -24,6 +25,4 @@ async function main(): Promise<number> {
   }
 }
 
-void main().then((code) => {
-  process.exitCode = code;
-});
+void runAgent(main);

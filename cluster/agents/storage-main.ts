@@ -5,6 +5,7 @@
 import { text } from 'node:stream/consumers';
 import { PluginError } from '../../src/smapi/errors.ts';
 import { askMonitor } from '../guard/requests.ts';
+import { runAgent } from './run-agent.ts';
 
 /** Milliseconds; dlm_controld tries again after a failure. */
 const timeout = 45_000;
@@ -26,6 +27,4 @@ async function main(): Promise<number> {
   }
 }
 
-void main().then((code) => {
-  process.exitCode = code;
-});
+void runAgent(main);
