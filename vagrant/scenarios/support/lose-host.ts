@@ -2,11 +2,12 @@
 import { strict as assert } from 'node:assert';
 import type { Stage } from '../scenario.ts';
 import { completeCluster, startCluster } from './cluster.ts';
+import { readDigest } from './data.ts';
 import { eventually } from './eventually.ts';
 import type { Host } from './host.ts';
 import { type ActiveDisk, activate, attachAfterBoot, attachSr, type Sr } from './sr.ts';
 import { startWork, stopWork, type Working } from './work.ts';
-import { checkBlocks, longestGap, startWriter } from './writer.ts';
+import { checkBlocks, longestGap } from './writer.ts';
 
 /** How a host is lost, and what brings it back. */
 export interface Fault {
@@ -31,6 +32,10 @@ export interface Loss {
   /** Blocks that were acknowledged on all hosts, and found. */
   readonly blocks: number;
 }
+
+/** The host that takes a disk over writes this block, which is behind the writer's 4 MiB. */
+const heirsBlock = 1024;
+const usedMebibytes = 5;
 
 const nothing = async (): Promise<void> => {};
 
@@ -104,24 +109,21 @@ export async function loseHost({ hosts, step, afterwards }: Stage, sr: Sr, fault
   let taken: ActiveDisk | undefined;
   const since = (): number => (Date.now() - struckAt) / 1000;
   const times = { recoveredAfter: 0, activeAfter: 0, writtenAfter: 0 };
+  let digest = '';
   let blocks = 0;
   await step(`${struck.name} ${fault.what}: the disk of ${loser.name} on ${heir.name}`, async () => {
     taken = await eventually('its activation', { within: 240 }, () => activate(heir, lost.volume));
     times.activeAfter = since();
-    // Behind the blocks that are there.
-    await heir.sh('dd if=/dev/zero of="$1" bs=4096 count=1 seek=2048 oflag=direct,dsync status=none', [
+    await heir.sh('echo "$3" | dd of="$1" bs=4096 seek="$2" conv=sync oflag=direct,dsync status=none', [
       taken.device,
+      String(heirsBlock),
+      heir.name,
     ]);
     times.writtenAfter = since();
     times.recoveredAfter = ((await lastRecovery(heir)) - struckAt) / 1000;
     assert(times.recoveredAfter > 0, `${heir.name} has activated the disk without a recovery`);
-    const seen = await checkBlocks(heir, taken.device, lost.writer);
-    const writer = await startWriter(heir, taken.device);
-    await writer.more(20, 120);
-    await writer.stop();
-    await checkBlocks(heir, taken.device, writer);
-    blocks += lost.writer.count + writer.count;
-    return `recovered after ${times.recoveredAfter.toFixed(1)} s, active after ${times.activeAfter.toFixed(1)} s; ${seen}`;
+    digest = await readDigest(heir, taken.device, usedMebibytes);
+    return `recovered after ${times.recoveredAfter.toFixed(1)} s, active after ${times.activeAfter.toFixed(1)} s`;
   });
   await step(`${loser.name} comes back`, async () => {
     await fault.relieve(struck);
@@ -132,9 +134,26 @@ export async function loseHost({ hosts, step, afterwards }: Stage, sr: Sr, fault
     await attachAfterBoot(loser, sr);
     return 'reset, and the SR attached';
   });
+  // Only now, because a host that was frozen or cut off has had its chance to write, and to acknowledge writes.
+  await step(`the former disk of ${loser.name}`, async () => {
+    const { device, deactivate } = taken as ActiveDisk;
+    assert.equal(
+      await readDigest(heir, device, usedMebibytes),
+      digest,
+      `${loser.name} has written after its fence`,
+    );
+    await heir.sh('dd if="$1" bs=4096 skip="$2" count=1 iflag=direct status=none | grep -qax "$3"', [
+      device,
+      String(heirsBlock),
+      heir.name,
+    ]);
+    const seen = await checkBlocks(heir, device, lost.writer);
+    blocks += lost.writer.count;
+    await deactivate();
+    return `unchanged since the fence; ${seen}`;
+  });
   const gaps: number[] = [];
   await step('the others', async () => {
-    await taken?.deactivate();
     for (const { host, writer, disk } of working) {
       await writer.more(20, 120);
       await writer.stop();
