@@ -22,7 +22,7 @@ export interface Fault {
 export interface Loss {
   readonly what: string;
   readonly lost: string;
-  /** Seconds from the fault until gfs2 had released the lost host's locks. The speed of the hosts matters little for that. */
+  /** Seconds from the fault until gfs2 had released the lost host's locks. No call of a plugin is part of that. */
   readonly recoveredAfter: number;
   /** Seconds from the fault until the lost host's disk was active on another one, and until the first write there. */
   readonly activeAfter: number;
