@@ -28,7 +28,13 @@ it('is done once by two hosts that collect at the same time, and each merge by o
   const keys: string[] = [];
   for (let count = 0; count < 6; count++) keys.push(await makeGarbage(host, 4 << 20));
   const images = host.images().length;
-  const ended = await Promise.all([host, other, host].map((one) => runCollector(one, {}, '--rate', '20')));
+  // The others start during its first merge. Otherwise one collector could finish all merges before another one has started.
+  const slow = runCollector(host, {}, '--rate', '2');
+  await pendingTask(host);
+  const ended = await Promise.all([
+    slow,
+    ...[other, host].map((one) => runCollector(one, {}, '--rate', '20')),
+  ]);
   expect(ended.map(({ exitCode }) => exitCode)).toEqual([0, 0, 0]);
   const merged = ended.map(({ stdout }) => Number(/: (\d+) images merged/.exec(stdout)?.[1]));
   expect(merged.reduce((sum, count) => sum + count)).toBe(6);
