@@ -177,8 +177,8 @@ describe('hosts that share the LUNs of a real array, and a real corosync', () =>
     expect(await two.ask({ call: 'fence', host: 1 })).not.toHaveProperty('name');
     const guarded = two.ask({ call: 'guard', scsiId: 'lun1' });
     await vi.waitFor(async () => expect(await one.ask('held')).toMatchObject({ value: ['lun1'] }), 60_000);
-    expect(await one.end).toBe(9);
     expect(await guarded).not.toHaveProperty('name');
+    await vi.waitFor(() => expect(one.exitCode).toBe(9), 60_000);
   });
 
   test('of two hosts one takes further LUNs into use while the other one is shut down', long, async () => {

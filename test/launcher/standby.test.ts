@@ -12,6 +12,8 @@ import { findStandby } from '../support/standby.ts';
 import { type Ended, readAnswer, runProcess } from '../support/xapi.ts';
 
 const request = '{"dbg":"test"}';
+/** After a single call, a keeper ends in two seconds. After so many calls, it stays for almost a minute. */
+const callsToStay = 5;
 
 let folder: string;
 let run: string;
@@ -51,7 +53,7 @@ async function until(isSo: () => boolean): Promise<void> {
 
 /** Has a process stand by, for longer than it does after a single call; on a busy machine there may be one to spare. */
 async function haveStandby(): Promise<readonly number[]> {
-  for (let calls = 0; calls < 5; calls++) expect((await query()).exitCode).toBe(0);
+  for (let calls = 0; calls < callsToStay; calls++) expect((await query()).exitCode).toBe(0);
   return standing();
 }
 
@@ -102,9 +104,11 @@ it('serve nobody who would find things otherwise', async () => {
   ] as const) {
     const before = keepers();
     const [command = '', ...args] = [...wrapper, entryFile(volumePluginFolder, 'Plugin.query'), '--json'];
-    const ended = await runProcess(command, args, request, { ...environment, ...more });
-    const { required_cluster_stack } = readAnswer('Plugin.query', ended);
-    expect(required_cluster_stack).toEqual('GFS2_SR_SETTINGS_FILE' in more ? [] : ['corosync']);
+    for (let calls = 0; calls < callsToStay; calls++) {
+      const ended = await runProcess(command, args, request, { ...environment, ...more });
+      const { required_cluster_stack } = readAnswer('Plugin.query', ended);
+      expect(required_cluster_stack).toEqual('GFS2_SR_SETTINGS_FILE' in more ? [] : ['corosync']);
+    }
     expect(keepers().filter((pid) => !before.includes(pid))).toHaveLength(1);
   }
 });
