@@ -45,8 +45,11 @@ export class FakeToolstack {
 
   /** Whether another host has started again and joined while this one was fenced. */
   #hasMissedStart(host: number): boolean {
-    const other = this.#pool.hosts[host - 1];
-    return this.#pool.isFenced(this.#host.life) && other !== undefined && !other.life.endsWith('.1');
+    const { hosts, luns } = this.#pool;
+    const other = hosts[host - 1];
+    // A host that attaches an SR fences lost hosts, too, and can be faster than dlm.
+    const isFenced = this.#pool.isFenced(this.#host.life) || !this.#host.uses(luns[0] as SimulatedLun);
+    return isFenced && other !== undefined && !other.life.endsWith('.1');
   }
 
   /** Connects a new monitor. */
