@@ -46,6 +46,7 @@ export class LunKeeper {
     if (lun === undefined) return;
     const paths = this.#host.pathsTo(scsiId);
     if ((await readRegistrations(paths, lun.key)).reservation !== undefined) return;
+    const { joins } = this.#contact.quorum;
     try {
       const users = await this.#contact.inTouch().peers.registerUsers(scsiId);
       // The LUN may have forgotten the hosts that answered first.
@@ -54,6 +55,8 @@ export class LunKeeper {
       if (late !== undefined) throw new Error(`It has forgotten node ${late} again`);
       // Hosts that were lost during the request have not answered. They may be the majority that fences this host.
       this.#contact.refuseCutOff();
+      // They may also have returned, and use the LUN without a registration.
+      if (this.#contact.quorum.joins !== joins) throw new Error('A host has joined the cluster meanwhile');
     } catch (error) {
       lun.state = { state: 'open', why: (error as Error).message };
       log('warning', `every host can write to the LUN ${scsiId} for now: ${(error as Error).message}`);

@@ -190,3 +190,19 @@ it('lets a healthy host write if the array forgets it again during a fence', asy
   expect([lun.takesWrite('others'), lun.takesWrite('a third')]).toEqual([true, false]);
   await luns.release('lun1');
 });
+
+it('lets a host write that was lost for a moment, and has missed the request to register', async () => {
+  let isMissed = true;
+  const luns = startHost([a], async (contact) => {
+    if (!isMissed) await register([others], contact.contender(2).key);
+    else for (const hosts of [[1], [1, 2, 3]]) contact.quorum.update(hosts, performance.now());
+    return isMissed ? [1] : [1, 2];
+  });
+  await luns.guard('lun1');
+  expect(luns.list).toMatchObject([{ state: 'open' }]);
+  expect(lun.takesWrite('others')).toBe(true);
+  isMissed = false;
+  await luns.guard('lun1');
+  expect([lun.takesWrite('others'), lun.takesWrite('a third')]).toEqual([true, false]);
+  await luns.release('lun1');
+});
