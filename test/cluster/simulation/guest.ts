@@ -73,8 +73,10 @@ export class Guest {
   #write(path: SimulatedPath, { isLate = false } = {}): void {
     const [pool, { id, lun, replayed, weather }] = [this.#pool, this.#lun];
     if (!lun.takesWrite(path.registration)) {
-      // A port that gets the LUN later cannot be refused (docs/fencing.md).
-      this.#host.mayLose ||= path.hasLackedLun && lun.keys.size >= lun.room;
+      // A port that gets the LUN later can be used before the monitor has registered it (docs/fencing.md).
+      const hasSilentPath = this.#host.paths.get(id)?.some(({ state }) => state === 'silent') === true;
+      const isDelayed = lun.keys.size >= lun.room || weather.slowness > 0 || hasSilentPath;
+      this.#host.mayLose ||= path.hasLackedLun && isDelayed;
       this.#loseSr(isLate);
       return;
     }

@@ -26,7 +26,7 @@ export class SimulatedHost {
   mayLose = false;
   /** Whether it was frozen since its start. */
   hasSlept = false;
-  lostQuorumAt = Number.NEGATIVE_INFINITY;
+  lacksQuorumUntil = Number.NEGATIVE_INFINITY;
   hasDlm = true;
   /** Whether it has lost its only peer after that peer had registered on a LUN that forgot both (docs/fencing.md). */
   isOvertaken = false;
@@ -85,6 +85,7 @@ export class SimulatedHost {
     this.hasPower = true;
     this.#thaw = undefined;
     this.hasSlept = false;
+    this.lacksQuorumUntil = Number.NEGATIVE_INFINITY;
     this.isOvertaken = false;
     this.hasDlm = true;
     this.#guarded.clear();

@@ -74,7 +74,9 @@ export class Pool {
     this.#forgotAt = this.clock.now;
     for (const host of this.hosts)
       host.mayLose ||=
-        !this.isQuorate(this.corosync.seenBy(host.id)) || host.lostQuorumAt >= since || host.hasNewMonitor;
+        !this.isQuorate(this.corosync.seenBy(host.id)) ||
+        host.lacksQuorumUntil >= since ||
+        host.hasNewMonitor;
   }
 
   isFenced(life: string): boolean {
@@ -143,9 +145,11 @@ export class Pool {
     const quorate = views.filter(({ seen }) => this.isQuorate(seen));
     if (this.hasForgotten && !this.#hasQuorum && quorate.length > 0) this.#forgotAt = this.clock.now;
     this.#hasQuorum = quorate.length > 0;
-    for (const host of alive.filter(({ id }) => !this.isQuorate(this.corosync.keptBy(id)))) {
-      host.lostQuorumAt = this.clock.now;
-      host.mayLose ||= this.hasForgotten;
+    for (const host of alive) {
+      const lacksQuorum = !this.isQuorate(this.corosync.keptBy(host.id));
+      if (lacksQuorum) host.lacksQuorumUntil = Number.POSITIVE_INFINITY;
+      else host.lacksQuorumUntil = Math.min(host.lacksQuorumUntil, this.clock.now);
+      host.mayLose ||= lacksQuorum && this.hasForgotten;
     }
     for (const { host, seen } of views) {
       host.isOvertaken ||=
