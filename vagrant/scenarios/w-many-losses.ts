@@ -34,16 +34,22 @@ export const manyLosses: Scenario = {
     afterwards(() => stopWork(work));
     const calls = startPolling(() => useVolumes(survivor, sr), { seconds: 10 });
     afterwards(() => calls.stop());
+    let loads: readonly Load[] = [];
+    const stopLoads = async (): Promise<void> => {
+      for (const load of loads) await load.stop();
+      loads = [];
+    };
+    afterwards(stopLoads);
     const boot = await survivor.bootId();
     for (let loss = 1; loss <= losses; loss++) {
       await step(`loss ${loss} of ${losses}`, async () => {
-        const loads = await readBothWays(survivor, lost, sr, loss);
+        loads = await readBothWays(survivor, lost, sr, loss);
         await readOn(loads);
         await lost.machine.powerCut();
         const start = lost.machine.start();
         await readOn(loads);
         await work.writer.more(20, 120);
-        for (const load of loads) await load.stop();
+        await stopLoads();
         assert.equal(await survivor.bootId(), boot, `${survivor.name} was reset, and was well`);
         await start;
         await attachAfterBoot(lost, sr);

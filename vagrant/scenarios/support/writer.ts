@@ -7,6 +7,8 @@ import { programCommand, putProgram } from './on-host.ts';
 
 /** Blocks on a device, after which a writer begins again at the first place: 4 MiB. */
 const room = 1024;
+/** Milliseconds; longer than any scenario. */
+const maxRunTime = 24 * 3_600_000;
 
 /** A flush after which its host has said what is on the medium. */
 export interface Acknowledgement {
@@ -42,7 +44,7 @@ export async function startWriter(host: Host, device: string, together = 1): Pro
   let count = 0;
   const running = host
     .exec(programCommand('write-blocks', [device, stamp, String(room), String(together), stopFile]), {
-      timeout: 3_600_000,
+      timeout: maxRunTime,
       onLine(line) {
         const [blocks = 0, milliseconds] = line.split(' ').map(Number);
         count = blocks;
