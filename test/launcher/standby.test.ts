@@ -95,6 +95,9 @@ it('serve nobody who would find things otherwise', async () => {
   await haveStandby();
   const settings = join(folder, 'settings');
   writeFileSync(settings, 'required_cluster_stack = none\n');
+  // One shell makes all calls, so that they share their namespaces.
+  const script = `for _ in $(seq ${callsToStay}); do echo "$1" | "$0" --json >/dev/null; done; exec "$0" --json`;
+  const calls = ['sh', '-c', script, entryFile(volumePluginFolder, 'Plugin.query'), request];
   for (const [more, wrapper] of [
     [{ GFS2_SR_SETTINGS_FILE: settings }, []],
     [{ PATH: `${folder}:${process.env.PATH}` }, []],
@@ -103,12 +106,10 @@ it('serve nobody who would find things otherwise', async () => {
     [{}, ['sh', '-c', 'umask 077; exec "$@"', 'sh']],
   ] as const) {
     const before = keepers();
-    const [command = '', ...args] = [...wrapper, entryFile(volumePluginFolder, 'Plugin.query'), '--json'];
-    for (let calls = 0; calls < callsToStay; calls++) {
-      const ended = await runProcess(command, args, request, { ...environment, ...more });
-      const { required_cluster_stack } = readAnswer('Plugin.query', ended);
-      expect(required_cluster_stack).toEqual('GFS2_SR_SETTINGS_FILE' in more ? [] : ['corosync']);
-    }
+    const [command = '', ...args] = [...wrapper, ...calls];
+    const ended = await runProcess(command, args, request, { ...environment, ...more });
+    const { required_cluster_stack } = readAnswer('Plugin.query', ended);
+    expect(required_cluster_stack).toEqual('GFS2_SR_SETTINGS_FILE' in more ? [] : ['corosync']);
     expect(keepers().filter((pid) => !before.includes(pid))).toHaveLength(1);
   }
 });
