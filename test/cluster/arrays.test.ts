@@ -171,6 +171,26 @@ it('stops a slow fence of a host that has restarted and registered again', async
   await luns.release('lun1');
 });
 
+it('stops the fence of an attach if the lost host joins again', async () => {
+  let join = (): void => {};
+  const luns = startHost([a], async (contact) => {
+    await register([others], contact.contender(2).key);
+    contact.quorum.update([1, 3], performance.now());
+    join = () => contact.quorum.update([1, 2, 3], performance.now());
+    return [1, 2];
+  });
+  await luns.guard('lun1');
+  await luns.release('lun1');
+  a.says = (action) => {
+    if (action !== preemptAndAbort) return undefined;
+    a.says = () => undefined;
+    join();
+    return check(0x0b, 0x47);
+  };
+  await expect(luns.guard('lun1')).rejects.toThrow('has joined the cluster meanwhile');
+  expect([...lun.keys.keys()]).toEqual(['others']);
+});
+
 it('lets a healthy host write if the array forgets it again during a fence', async () => {
   let forgetsAgain = false;
   const luns = startHost([a], async (contact) => {
