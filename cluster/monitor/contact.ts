@@ -1,6 +1,12 @@
 import { PluginError } from '../../src/smapi/errors.ts';
 import type { RunningCluster } from '../members/members.ts';
-import type { Contender, Key, Place } from '../reservations/index.ts';
+import {
+  CancellablePath,
+  type Contender,
+  type Key,
+  type LunPath,
+  type Place,
+} from '../reservations/index.ts';
 import { hostOf, keyOf } from '../reservations/keys.ts';
 import type { Peers } from './peers.ts';
 import { QuorumView, type Votes } from './quorum-view.ts';
@@ -49,6 +55,20 @@ export class Contact {
       'ClusterNotQuorate',
       'This host is cut off from the other hosts, and they may be fencing it. See gfs2-sr cluster status.',
     );
+  }
+
+  /**
+   * Paths for the fence of a host. They refuse commands after that host has joined again, because a silent path can delay a fence for
+   * minutes. By then the host may have restarted and registered again.
+   *
+   * @param joins the count of joins when the host was found lost.
+   */
+  untilRejoined(paths: readonly LunPath[], host: number, joins: number): readonly LunPath[] {
+    const requireLost = (): void => {
+      if (this.quorum.hasJoinedSince(host, joins))
+        throw new PluginError('LunNotGuarded', `Node ${host} has joined the cluster meanwhile. Try again.`);
+    };
+    return paths.map((path) => new CancellablePath(path, requireLost));
   }
 
   /** The keys that belong to hosts of other clusters. */

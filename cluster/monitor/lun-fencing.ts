@@ -1,6 +1,6 @@
 /** Removes the registrations of a lost host from this host's LUNs. */
 import { PluginError } from '../../src/smapi/errors.ts';
-import { CancellablePath, fenceOnLun } from '../reservations/index.ts';
+import { fenceOnLun } from '../reservations/index.ts';
 import type { Contact } from './contact.ts';
 import { isRegistered, type LunKeeper, type LunKeeperHost } from './lun-keeper.ts';
 import type { Outcome } from './messages.ts';
@@ -53,15 +53,10 @@ export class LunFencing {
       return { done, failed };
     }
     const { joins } = this.#contact.quorum;
-    // A LUN can be silent for minutes. By then the host may have restarted and registered again, and this request does not concern it.
-    const requireLost = (): void => {
-      if (this.#contact.quorum.hasJoinedSince(host, joins))
-        throw new PluginError('LunNotGuarded', `node ${host} has joined the cluster again`);
-    };
     for (const scsiId of [...this.#keeper.luns.keys()].sort()) {
       try {
         await this.#registerOthers(scsiId);
-        await this.#keeper.mutex.run(scsiId, () => this.#takeFrom(scsiId, host, requireLost));
+        await this.#keeper.mutex.run(scsiId, () => this.#takeFrom(scsiId, host, joins));
         done.push(scsiId);
       } catch (error) {
         failed[scsiId] = (error as Error).message;
@@ -94,8 +89,8 @@ export class LunFencing {
     return this.#keeper.findLatePath(scsiId);
   }
 
-  /** @param requireLost throws if the host has joined the cluster again. */
-  async #takeFrom(scsiId: string, host: number, requireLost: () => void): Promise<void> {
+  /** @param joins the count of joins when the fence was requested. */
+  async #takeFrom(scsiId: string, host: number, joins: number): Promise<void> {
     const state = await this.#keeper.check(scsiId);
     const lun = this.#keeper.luns.get(scsiId);
     if (state === undefined || lun === undefined) return;
@@ -103,7 +98,7 @@ export class LunFencing {
       ? !lun.isReserved && this.#whyNotReserve(scsiId)
       : (lun.state.why ?? state);
     if (hindrance) throw new PluginError('LunNotGuarded', hindrance);
-    const paths = this.#host.pathsTo(scsiId).map((path) => new CancellablePath(path, requireLost));
+    const paths = this.#contact.untilRejoined(this.#host.pathsTo(scsiId), host, joins);
     try {
       await fenceOnLun(paths, this.#contact.self, this.#contact.contender(host));
       lun.seenAt = performance.now();

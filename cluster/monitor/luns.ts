@@ -6,7 +6,6 @@ import type { GuardedLuns } from '../guard/guarded-luns.ts';
 import type { GuardedLun } from '../guard/requests.ts';
 import type { KeyReading } from '../ha/ports.ts';
 import {
-  CancellablePath,
   forgetFence,
   type Key,
   leaveLun,
@@ -147,15 +146,7 @@ export class Luns {
       for (const host of new Set([...left, ...rivals].filter(isLost))) {
         if (left.includes(host))
           log('warning', `the registration of the lost node ${host} is taken away from the LUN ${scsiId}`);
-        // A silent path delays the fence. By then the host may have restarted and registered again.
-        const requireLost = (): void => {
-          if (this.#contact.quorum.hasJoinedSince(host, joins))
-            throw new PluginError(
-              'LunNotGuarded',
-              `Node ${host} has joined the cluster meanwhile. Try again.`,
-            );
-        };
-        const cancellable = paths.map((path) => new CancellablePath(path, requireLost));
+        const cancellable = this.#contact.untilRejoined(paths, host, joins);
         await takeFromLun(cancellable, this.#contact.self, this.#contact.contender(host));
       }
       // Not earlier, because a noted key that is missing on the LUN means that this host was fenced.

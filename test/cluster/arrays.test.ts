@@ -166,7 +166,7 @@ it('stops a slow fence of a host that has restarted and registered again', async
   // Node 2 is online when the fence begins, because it has returned with stale locks.
   const fence = luns.takeAway(2);
   restart();
-  expect((await fence).failed).toEqual({ lun1: expect.stringContaining('has joined the cluster again') });
+  expect((await fence).failed).toEqual({ lun1: expect.stringContaining('has joined the cluster meanwhile') });
   expect(lun.takesWrite('others')).toBe(true);
   await luns.release('lun1');
 });
