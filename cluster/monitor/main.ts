@@ -10,7 +10,7 @@ import { isShuttingDown } from '../../src/systemd/shutdown.ts';
 import { ArraySpaceMonitor } from '../array-space/monitor.ts';
 import { mountedLuns } from '../array-space/mounted-luns.ts';
 import { type AnswerTo, type Request, serveRequests } from '../guard/requests.ts';
-import { resumeIoOf, suspendIoOf } from '../guard/suspendable-device.ts';
+import { removeSuspendable, resumeIoOf, suspendIoOf } from '../guard/suspendable-device.ts';
 import { serveScripts } from '../ha/script-socket.ts';
 import { followXapi } from '../ha/xapi-health.ts';
 import { hostFiles } from '../host-files.ts';
@@ -21,6 +21,7 @@ import { haHost } from './ha-host.ts';
 import { followKernelFaults } from './kernel-faults.ts';
 import { kernelHost } from './kernel-host.ts';
 import { Monitor } from './monitor.ts';
+import { leaveAtShutdown } from './shutdown.ts';
 import { Watchdog } from './watchdog.ts';
 import { xapiService } from './xapi-service.ts';
 
@@ -73,7 +74,9 @@ async function main(): Promise<void> {
     watchdog.update(ha.lease.state, monitor.luns.list.length > 0);
     await sleep(beat, undefined, { signal: ending.signal }).catch(() => {});
   }
-  if (ha.replica.state !== undefined && (await isShuttingDown().catch(() => false))) await ha.leave();
+  const isInUse = ha.replica.state !== undefined || monitor.luns.list.length > 0;
+  if (isInUse && (await isShuttingDown().catch(() => false)))
+    await leaveAtShutdown(monitor.luns, ha, removeSuspendable);
   // With a lease, the watchdog resets this host unless a new monitor starts.
   watchdog.update(ha.lease.state, false);
   scripts.close();

@@ -181,6 +181,16 @@ describe('hosts that share the LUNs of a real array, and a real corosync', () =>
     await vi.waitFor(() => expect(one.exitCode).toBe(9), 60_000);
   });
 
+  test('a host that shuts down stays registered only on a LUN that it still mounts', async () => {
+    const { network, hosts } = await startHosts(2);
+    const [one, two] = hosts as [MonitorProcess, MonitorProcess];
+    await two.ask('shut down lun2');
+    await network.cut(2);
+    await network.settled([1]);
+    await vi.waitFor(async () => expect(await one.ask('held')).toMatchObject({ value: ['lun2'] }), 60_000);
+    expect(await one.ask('write 1')).toMatchObject(every);
+  });
+
   test('of two hosts one takes further LUNs into use while the other one is shut down', long, async () => {
     const { network, hosts } = await startHosts(2);
     const [one, two] = hosts as [MonitorProcess, MonitorProcess];

@@ -1,6 +1,6 @@
 /**
  * A host's monitor, with the real corosync and the real target, and without a kernel: `monitored-host.ts PORTAL PORT HOSTS [UUID]`. Its paths are
- * sessions of its own, and a reset ends the process with code 9. Each line of its input is a request, `write N`, `held`, `shut down`, `gone HOST`, `undecided`, `lose dlm`, `lose all paths`, `lose a path` or `find it`; each is
+ * sessions of its own, and a reset ends the process with code 9. Each line of its input is a request, `write N`, `held`, `shut down [MOUNTED LUN]`, `gone HOST`, `undecided`, `lose dlm`, `lose all paths`, `lose a path` or `find it`; each is
  * answered by a line of JSON.
  */
 import { createInterface } from 'node:readline';
@@ -8,6 +8,7 @@ import { joinGroup } from '../../cluster/group/index.ts';
 import { guardedLuns } from '../../cluster/guard/guarded-luns.ts';
 import type { Request } from '../../cluster/guard/requests.ts';
 import { Monitor } from '../../cluster/monitor/monitor.ts';
+import { leaveAtShutdown } from '../../cluster/monitor/shutdown.ts';
 import { addFakeHa } from '../ha/fake-ha-host.ts';
 import { SessionPath } from './lun-hosts.ts';
 
@@ -99,7 +100,11 @@ async function answer(line: string): Promise<unknown> {
     paths.clear();
     return undefined;
   }
-  if (line === 'shut down') return await ha?.leave();
+  if (line.startsWith('shut down')) {
+    return await leaveAtShutdown(monitor.luns, ha, async (scsiId) => {
+      if (line.includes(scsiId)) throw new Error('It is still mounted.');
+    });
+  }
   const request = JSON.parse(line) as Request;
   if (request.call === 'doubt') return await monitor.mayHaveBeenLost();
   if (request.call === 'ha') return ha?.summary;

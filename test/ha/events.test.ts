@@ -80,7 +80,7 @@ describe.concurrent('lost hosts', () => {
       expect.objectContaining({ id: 1, liveness: false, master: false, excluded: true }),
     );
     await elect([two]);
-    await two.shutDown();
+    await two.shutDown({ isEnabled: true });
     await pool.network.settled([3]);
     await elect([three]);
     await three.shutDown();

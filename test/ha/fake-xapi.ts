@@ -90,13 +90,16 @@ export class FakeXapi {
     await this.#network.kill(this.number);
   }
 
-  async shutDown(): Promise<void> {
+  /** @param isEnabled xapi detaches no SR with protected VMs from an enabled host, as at `poweroff`. */
+  async shutDown({ isEnabled = false } = {}): Promise<void> {
     expect(await this.hostsWith('statefile_access')).toContain(this.number);
     await this.stopHa();
     expect(await this.script('ha_query_liveset')).toMatchObject({ exitCode: 14 });
-    for (const scsiId of ['lun1', 'lun2']) await this.monitor.ask({ call: 'release', scsiId });
-    // xapi-domains.service repeats them.
-    await this.stopHa();
+    if (!isEnabled) {
+      for (const scsiId of ['lun1', 'lun2']) await this.monitor.ask({ call: 'release', scsiId });
+      // xapi-domains.service repeats them.
+      await this.stopHa();
+    }
     await this.monitor.ask('shut down');
     await this.powerOff();
   }
