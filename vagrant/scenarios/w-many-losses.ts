@@ -102,9 +102,12 @@ async function listRemoteFiles(host: Host, folder: string): Promise<readonly str
   );
 }
 
-/** Waits until each load has read its file several times. */
+/** Waits until each load has read its file several times. A failed read does not count. */
 async function readOn(loads: readonly Load[]): Promise<void> {
-  const count = async (load: Load): Promise<number> => (await load.look()).rounds;
+  const count = async (load: Load): Promise<number> => {
+    const { rounds, failures } = await load.look();
+    return rounds - failures.length;
+  };
   let before: readonly number[] = [];
   await eventually('reads of all files', { within: 120 }, async () => {
     const now = await Promise.all(loads.map(count));
