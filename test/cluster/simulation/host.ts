@@ -36,6 +36,7 @@ export class SimulatedHost {
   #monitor: Monitor | undefined;
   /** The LUNs that were in use when the monitor started. */
   #inherited: readonly string[] = [];
+  #hasStartedOnSlowLun = false;
   #ending = new AbortController();
   readonly paths = new Map<string, readonly SimulatedPath[]>();
   readonly guests = new Map<string, Guest>();
@@ -53,8 +54,9 @@ export class SimulatedHost {
     return `${this.id}.${this.#starts}`;
   }
 
-  /** Whether the monitor has just restarted and has not read the registrations yet. */
+  /** Whether the monitor has restarted and may not have finished its first check. On a slow LUN that check takes minutes. */
   get hasNewMonitor(): boolean {
+    if (this.#inherited.length > 0 && this.#hasStartedOnSlowLun) return true;
     return this.#inherited.some((id) => this.#monitor?.luns.lastReading(id) === undefined);
   }
 
@@ -115,6 +117,7 @@ export class SimulatedHost {
     this.toolstack?.connect(monitor, kernel.reset, signal);
     this.#monitor = monitor;
     this.#inherited = [...this.#guarded.keys()];
+    this.#hasStartedOnSlowLun = this.#pool.luns.some(({ weather }) => weather.slowness > 0);
     for (const follow of [
       monitor.followCluster(signal),
       monitor.luns.watch(signal),
