@@ -71,6 +71,21 @@ describe.concurrent('lost hosts', () => {
     expect(await one.hostsWith('master')).toEqual([winner.number]);
   });
 
+  test('after a power cut of all hosts, two replace the coordinator that stays off', async () => {
+    await using pool = await startFakeHaPool();
+    const [, two, three] = pool.hosts;
+    await pool.enable();
+    await Promise.all(pool.hosts.map((host) => host.powerOff()));
+    await Promise.all([two.boot(), three.boot()]);
+    await pool.network.settled([2, 3]);
+    await Promise.all([two.join(), three.join()]);
+    // The missing host may only be cut off, so its lease must end first.
+    expect(await two.hostsWith('liveness')).toEqual([1, 2, 3]);
+    expect(await two.call('ha_propose_master')).toBe('FALSE');
+    const winner = await elect([two, three]);
+    expect(await winner.hostsWith('liveness')).toEqual([2, 3]);
+  });
+
   test('hosts shut down one after the other, the last one without quorum, and all boot again', async () => {
     await using pool = await startFakeHaPool();
     const [one, two, three] = pool.hosts;
