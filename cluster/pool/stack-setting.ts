@@ -8,6 +8,7 @@ import { readText } from '../../src/proc.ts';
 import { stackName } from '../ha/stack.ts';
 import { hostFiles } from '../host-files.ts';
 
+// The interval is not shorter, because xapi also pauses restarts for that long while it moves a VM to another pool.
 const content = `# Written by gfs2-sr pool enable.
 cluster-stack-default = ${stackName}
 # Seconds between two questions for lost hosts. The default is 20.
