@@ -185,7 +185,7 @@ export class Luns {
   }
 
   async #leave(scsiId: string, key: Key): Promise<void> {
-    // A stale registration does no harm. This host uses it again next time.
+    // This host uses a stale registration again next time. Until then, it keeps a host without quorum from writing.
     await leaveLun(this.#host.pathsTo(scsiId), key).catch((error: Error) =>
       log('warning', `this host stays registered on the LUN ${scsiId}: ${error.message}`),
     );

@@ -27,5 +27,11 @@ export async function leaveAtShutdown(
       log('warning', `this host stays registered on the LUN ${scsiId}: ${(error as Error).message}`);
     }
   });
-  await Promise.race([Promise.all(releases), sleep(timeout, undefined, { ref: false })]);
+  if ((await Promise.race([Promise.all(releases), sleep(timeout, 'late', { ref: false })])) !== 'late')
+    return;
+  for (const { scsiId } of luns.list)
+    log(
+      'warning',
+      `this host may stay registered on the LUN ${scsiId}: its release took over ${timeout / 1000} s`,
+    );
 }

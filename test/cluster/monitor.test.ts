@@ -184,7 +184,7 @@ describe('hosts that share the LUNs of a real array, and a real corosync', () =>
   test('a host that shuts down stays registered only on a LUN that it still mounts', async () => {
     const { network, hosts } = await startHosts(2);
     const [one, two] = hosts as [MonitorProcess, MonitorProcess];
-    await two.ask('shut down lun2');
+    expect(await two.ask('shut down lun2')).toMatchObject({ value: [{ scsiId: 'lun2' }] });
     await network.cut(2);
     await network.settled([1]);
     await vi.waitFor(async () => expect(await one.ask('held')).toMatchObject({ value: ['lun2'] }), 60_000);

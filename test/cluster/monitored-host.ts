@@ -101,9 +101,10 @@ async function answer(line: string): Promise<unknown> {
     return undefined;
   }
   if (line.startsWith('shut down')) {
-    return await leaveAtShutdown(monitor.luns, ha, async (scsiId) => {
+    await leaveAtShutdown(monitor.luns, ha, async (scsiId) => {
       if (line.includes(scsiId)) throw new Error('It is still mounted.');
     });
+    return monitor.luns.list;
   }
   const request = JSON.parse(line) as Request;
   if (request.call === 'doubt') return await monitor.mayHaveBeenLost();
