@@ -14,6 +14,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
+import { unitFiles } from '../../cluster/unit-files.ts';
 import { carry } from '../carried/carry.ts';
 import { unpackDebianPackages } from '../carried/debian.ts';
 import { debianPackages } from '../carried/packages.ts';
@@ -63,11 +64,8 @@ export function makeTree(tree: string, time: number): void {
   copyFiles('packaging/carried/*.service', join(folder, 'spare-units'));
   copyFiles('packaging/carried/*.rules', join(folder, 'rules'));
   cpSync(join(root, 'packaging/bugtool'), join(folder, 'bugtool'), { recursive: true });
-  for (const [name, text] of Object.entries(userFiles)) {
-    const file = join(tree, 'usr/share', name);
-    mkdirSync(dirname(file), { recursive: true });
-    writeFileSync(file, text);
-  }
+  for (const { path, content } of unitFiles) writeText(join(folder, 'drop-ins', path), content);
+  for (const [name, text] of Object.entries(userFiles)) writeText(join(tree, 'usr/share', name), text);
   for (const name of readdirSync(tree, { recursive: true, encoding: 'utf8' })) {
     standardize(join(tree, name), time);
   }
@@ -80,6 +78,11 @@ function standardize(path: string, time: number): void {
   const isLink = (mode & constants.S_IFMT) === constants.S_IFLNK;
   if (!isLink) chmodSync(path, (mode & constants.S_IXUSR) === 0 ? 0o644 : 0o755);
   lutimesSync(path, time, time);
+}
+
+function writeText(file: string, text: string): void {
+  mkdirSync(dirname(file), { recursive: true });
+  writeFileSync(file, text);
 }
 
 function copyFiles(pattern: string, folder: string): void {
