@@ -91,19 +91,19 @@
         "datapath/wait-for-space/waiting.cc"
       ],
       "cflags": ["-Wall", "-Wextra", "-Werror", "-fvisibility=hidden"],
-      "ldflags": ["-nodefaultlibs", "-Wl,-z,defs", "-Wl,--no-as-needed"],
+      "ldflags": ["-nodefaultlibs", "-Wl,--no-as-needed"],
       "libraries": ["-l:libpthread.so.0", "-lc"]
     },
     {
-      # Loaded into dlm_controld.
+      # Loaded into dlm_controld, and into the programs of the host that its unit starts.
       "target_name": "kill_only_when_sure",
       "type": "shared_library",
       "product_prefix": "",
       "product_dir": "<(PRODUCT_DIR)",
       "sources": ["cluster/guard/kill-only-when-sure.cc"],
       "cflags": ["-Wall", "-Wextra", "-Werror", "-fvisibility=hidden"],
-      "ldflags": ["-nodefaultlibs", "-Wl,-z,defs"],
-      "libraries": ["-lc"]
+      "ldflags": ["-nodefaultlibs", "-Wl,--no-as-needed"],
+      "libraries": ["-l:libdl.so.2", "-lc"]
     }
   ]
 }

@@ -10,6 +10,10 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "../../src/posix/old-glibc.h"
+
+MOVED_INTO_LIBC(dlsym);
+
 namespace {
 
 constexpr char kMonitor[] = "/run/gfs2-iscsi-sr/monitor.socket";

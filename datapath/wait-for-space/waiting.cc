@@ -12,14 +12,10 @@
 #include <time.h>
 #include <unistd.h>
 
-// The host's tapdisk uses the host's C library, which can be as old as 2.17.
-#ifdef __x86_64__
-#define OLDEST "GLIBC_2.2.5"
-#else
-#define OLDEST "GLIBC_2.17"
-#endif
-__asm__(".symver pthread_create,pthread_create@" OLDEST);
-__asm__(".symver pthread_attr_setstacksize,pthread_attr_setstacksize@" OLDEST);
+#include "../../src/posix/old-glibc.h"
+
+MOVED_INTO_LIBC(pthread_create);
+MOVED_INTO_LIBC(pthread_attr_setstacksize);
 
 namespace {
 
