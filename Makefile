@@ -38,7 +38,7 @@ GYP := $(NODE) node_modules/node-gyp/bin/node-gyp.js --nodedir=$(CURDIR)/node_mo
 SOURCES = $(shell find src scsi formats volume datapath cluster cli plugins native/lib -name '*.ts' -not -name '*.test.ts')
 NATIVE_SOURCES = $(shell find native src datapath cluster packaging -name '*.cc' -o -name '*.h' -o -name '*.gyp')
 
-.PHONY: help demo test test-all test-tools simulate mutate lint asan bench install package clean packages root lab lab-box lab-check lab-down \
+.PHONY: FORCE help demo test test-all test-tools simulate mutate lint asan bench install package clean packages root lab lab-box lab-check lab-down \
   lab-install lab-packages lab-scenario lab-ssh lab-up npm-compiled npm-sources
 
 help:
@@ -111,9 +111,14 @@ clean:
 	rm -rf build
 
 # The same tree that `make install` makes: demo, tests and benchmarks run what an admin runs.
-build/installed: build/bundles/.built packaging/launcher $(wildcard packaging/*.ts packaging/systemd/*)
+build/installed: build/bundles/.built build/version packaging/launcher $(wildcard packaging/*.ts packaging/systemd/*)
 	$(NODE) packaging/install.ts build/bundles build/root
 	touch $@
+
+# Changes with the commit, because the version of an installation does.
+build/version: FORCE
+	@mkdir -p build
+	@now="$$(git rev-parse HEAD 2>/dev/null || true) $(PACKAGE_VERSION)"; [ "$$now" = "$$(cat $@ 2>/dev/null)" ] || echo "$$now" > $@
 
 # corosync and its tools, which tests run without installing them.
 build/debian-root.list: packaging/carried/packages.ts | build/Release/.built
@@ -121,7 +126,7 @@ build/debian-root.list: packaging/carried/packages.ts | build/Release/.built
 	touch $@
 
 # The package that the lab's hosts install.
-build/lab-package/.built: build/bundles/.built $(shell find packaging -type f)
+build/lab-package/.built: build/bundles/.built build/version $(shell find packaging -type f)
 	@packaging/debian-packages $(PACKAGE_PACKAGES)
 	$(NODE) packaging/package/main.ts build/lab-package --fast
 	touch $@
@@ -138,7 +143,7 @@ build/bundles/.built: $(SOURCES) packaging/bundle.ts packaging/plugins.ts build/
 	touch $@
 
 # What npm packs when others install this project: package.json runs this.
-build/npm/.built: build/bundles/.built $(shell find packaging/npm vagrant/lib -type f) native/package.json vagrant/package.json
+build/npm/.built: build/bundles/.built build/version $(shell find packaging/npm vagrant/lib -type f) native/package.json vagrant/package.json
 	$(NODE) packaging/npm/main.ts build/bundles build/npm
 	touch $@
 

@@ -12,6 +12,7 @@ import { basename, join } from 'node:path';
 import { scriptNames } from '../cluster/ha/stack.ts';
 import { type CallName, entryName } from '../src/smapi/interface.ts';
 import type { InstalledPlugin } from './plugins.ts';
+import { packageVersion } from './version.ts';
 
 const root = join(import.meta.dirname, '..');
 
@@ -44,6 +45,7 @@ export function copyParts(bundles: string, program: string): void {
   for (const file of globSync(join(bundles, '*.cjs'))) copyFileSync(file, join(program, basename(file)));
   for (const file of [...addons, ...preloaded]) copyFileSync(file, join(program, basename(file)));
   copyFileSync(join(root, 'LICENSE'), join(program, 'LICENSE'));
+  writeFileSync(join(program, 'version'), `${packageVersion}\n`);
   for (const name of ['bound-command', 'scsi-command', 'follow-kernel-log', 'take-connection']) {
     copyExecutable(join(root, 'build/Release', name), join(program, name));
   }

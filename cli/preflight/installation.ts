@@ -3,6 +3,7 @@ import packageJson from '../../package.json' with { type: 'json' };
 import { hasCommand } from '../../src/commands/find-command.ts';
 import { isSystemdHost } from '../../src/systemd/booted.ts';
 import { unitStates } from '../../src/systemd/unit-states.ts';
+import { installedVersion } from '../../src/version.ts';
 import type { Check, Finding } from './findings.ts';
 import { hasToolstack, installCommand } from './platform.ts';
 
@@ -21,7 +22,7 @@ export const installationChecks: readonly Check[] = [
 function packageItself(): Finding {
   const about = 'package';
   const missing = programs.filter((name) => !hasCommand(name));
-  const version = `${packageJson.name} ${packageJson.version}`;
+  const version = `${packageJson.name} ${installedVersion()}`;
   if (missing.length === 0) return { about, state: 'fine', found: `${version}, with all its programs` };
   return {
     about,

@@ -1,5 +1,6 @@
 /** The metadata for package managers. */
 import packageJson from '../../package.json' with { type: 'json' };
+import { packageVersion } from '../version.ts';
 
 export interface Description {
   readonly name: string;
@@ -10,11 +11,10 @@ export interface Description {
   readonly time: number;
 }
 
-/** @param version replaces the project's version, for a package that must count as an update. */
-export function describePackage(time: number, version: string = packageJson.version): Description {
+export function describePackage(time: number): Description {
   return {
     name: packageJson.name,
-    version,
+    version: packageVersion,
     summary: 'Shared, thin-provisioned SR on iSCSI and gfs2 for xapi pools',
     licence: packageJson.license,
     time,

@@ -9,6 +9,7 @@ import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
+import { versionOfCommit } from '../version.ts';
 import { type Compression, loose, tight } from './compression.ts';
 import { buildDeb, extractArchive } from './deb.ts';
 import { describePackage } from './description.ts';
@@ -26,7 +27,12 @@ build(resolve(output), flag === '--fast' ? loose : tight);
 function build(folder: string, compression: Compression): void {
   // The packages contain files that are created here, so their permissions must not depend on the caller.
   process.umask(0o022);
-  const description = describePackage(Number(SOURCE_DATE_EPOCH ?? lastCommit()), PACKAGE_VERSION);
+  const description = describePackage(Number(SOURCE_DATE_EPOCH ?? lastCommit()));
+  if (!PACKAGE_VERSION && versionOfCommit() === undefined) {
+    process.stderr.write(
+      `This checkout lacks its history, so the package is version ${description.version}, and upgrades no other. Run git fetch --unshallow, or set PACKAGE_VERSION.\n`,
+    );
+  }
   const tree = join(folder, 'tree');
   rmSync(folder, { recursive: true, force: true });
   mkdirSync(folder, { recursive: true });

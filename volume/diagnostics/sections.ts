@@ -8,6 +8,7 @@ import { hostPaths } from '../../src/host-paths.ts';
 import { readInitiatorName } from '../../src/iscsi/initiator-name.ts';
 import { formatPortal, parsePortals } from '../../src/iscsi/portal.ts';
 import { unitStates } from '../../src/systemd/unit-states.ts';
+import { installedVersion } from '../../src/version.ts';
 import { findAttached, getAttached, listAttached } from '../attached/attached.ts';
 import { readSettings } from '../config/settings.ts';
 import { describeGarbage } from '../gc/status.ts';
@@ -77,7 +78,7 @@ function versions(): readonly string[] {
     (key) => new RegExp(`^${key}='([^']*)'`, 'm').exec(inventory)?.[1] ?? [],
   );
   return [
-    `${packageJson.name} ${packageJson.version}`,
+    `${packageJson.name} ${installedVersion()}`,
     `Node ${process.versions.node} (libuv ${process.versions.uv}, OpenSSL ${process.versions.openssl}, SQLite ${process.versions.sqlite})`,
     ...bundled.map((name) => `${name} ${packageJson.devDependencies[name]}`),
     `Linux ${release()} ${arch()}, ${system ?? 'unknown distribution'}`,
