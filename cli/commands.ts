@@ -92,6 +92,11 @@ export const commands: Readonly<Record<string, Command>> = {
     summary: 'Remove the cluster from all hosts of the pool, unless an SR is mounted',
     run: async (args, terminal) => (await import('./pool/disable.ts')).disable(args, terminal),
   },
+  'pool rejoin': {
+    usage: '',
+    summary: "Bring a reinstalled coordinator back into the pool's cluster, and attach its SRs",
+    run: async (args, terminal) => (await import('./pool/rejoin.ts')).rejoin(args, terminal),
+  },
   'pool status': {
     usage: '[--json]',
     summary: 'Show the state of the cluster on each host of the pool, with its problems',

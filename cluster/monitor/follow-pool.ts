@@ -15,6 +15,7 @@ import { readKey } from '../pool/key.ts';
 import { nodeIds } from '../pool/node-ids.ts';
 import { planCluster } from '../pool/plan.ts';
 import { type Pool, type PoolHost, readPool } from '../pool/pool.ts';
+import { plugStorage } from '../pool/shared-srs.ts';
 
 /** Milliseconds between two checks of the pool, and for one update of the cluster. */
 const pause = 20_000;
@@ -112,20 +113,4 @@ function staysBehind(hosts: readonly CorosyncMember[]): PluginError {
     'HostStaysInCluster',
     `${names} left the pool, and still ${hosts.length === 1 ? 'runs' : 'run'} its cluster; run there: gfs2-sr cluster leave`,
   );
-}
-
-/** Attaches the pool's SRs to a new host. xapi has tried that only once, before the host was in the cluster. */
-async function plugStorage(xapi: XenApi, host: string): Promise<void> {
-  const pbds = await xapi.call<Readonly<Record<string, PbdRecord>>>('PBD.get_all_records');
-  for (const [ref, pbd] of Object.entries(pbds)) {
-    if (pbd.host !== host || pbd.currently_attached) continue;
-    if ((await xapi.call<string>('SR.get_type', pbd.SR)) !== 'gfs2') continue;
-    await xapi.call('PBD.plug', ref);
-  }
-}
-
-interface PbdRecord {
-  readonly host: string;
-  readonly SR: string;
-  readonly currently_attached: boolean;
 }

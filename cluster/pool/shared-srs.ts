@@ -39,3 +39,13 @@ export async function listSharedSrs(xapi: XenApi): Promise<readonly SharedSr[]> 
       };
     });
 }
+
+/** Attaches the pool's SRs to a host. xapi has tried that only at its start, before the host was in the cluster. */
+export async function plugStorage(xapi: XenApi, host: string): Promise<void> {
+  const pbds = await xapi.call<Readonly<Record<string, PbdRecord>>>('PBD.get_all_records');
+  for (const [ref, pbd] of Object.entries(pbds)) {
+    if (pbd.host !== host || pbd.currently_attached) continue;
+    if ((await xapi.call<string>('SR.get_type', pbd.SR)) !== 'gfs2') continue;
+    await xapi.call('PBD.plug', ref);
+  }
+}

@@ -7,7 +7,7 @@ import { gfs2Sr } from '../support/command-line.ts';
 import { type FakeSystemd, startFakeSystemd } from '../support/fake-systemd.ts';
 import { singleProcess } from '../support/installation.ts';
 import { type Ended, runProcess } from '../support/xapi.ts';
-import { type FakeHost, type FakePool, serveFakePool } from './fake-pool.ts';
+import { type FakeHost, type FakePool, Refusal, serveFakePool } from './fake-pool.ts';
 
 const ready = { version: '1.0', lacks: [] };
 let folder: string;
@@ -124,6 +124,44 @@ describe('gfs2-sr pool enable', () => {
     pool.haEnabled = true;
     expect((await run('enable')).stderr).toMatch(/high availability is on.*xe pool-ha-disable/);
     expect(pool.otherConfig).toEqual({});
+  });
+});
+
+describe('gfs2-sr pool rejoin', () => {
+  const due = (): string => join(folder, 'rejoin');
+
+  function rejoin(role: string): Promise<Ended> {
+    writeFileSync(join(folder, 'pool.conf'), role);
+    writeFileSync(due(), '');
+    return gfs2Sr(['pool', 'rejoin'], {
+      GFS2_SR_XAPI_SOCKET: join(folder, 'xapi'),
+      GFS2_SR_POOL_ROLE: join(folder, 'pool.conf'),
+      GFS2_SR_STATE_DIR: folder,
+    });
+  }
+
+  test('brings a reinstalled coordinator back with its SRs, once all hosts have the package', async () => {
+    await run('enable');
+    rmSync(join(folder, 'host1/etc/corosync'), { recursive: true });
+    pool.pluggedSrs.add('shared');
+    pool.unplugged.add('shared host1');
+    const bare = { ...makeHost(3), plugin: () => Promise.reject(new Refusal('XENAPI_MISSING_PLUGIN')) };
+    pool.hosts.splice(2, 1, bare);
+    expect((await rejoin('master')).stderr).toContain('host3: gfs2-iscsi-sr is not installed there');
+    expect(existsSync(due())).toBe(true);
+    pool.hosts.splice(2, 1, makeHost(3));
+    expect(await rejoin('master')).toMatchObject({ exitCode: 0 });
+    for (const file of ['corosync.conf', 'authkey']) expect(read('host1', file)).toBe(read('host2', file));
+    expect([...pool.unplugged]).toEqual([]);
+    expect(existsSync(due())).toBe(false);
+  });
+
+  test('gives no cluster to a pool that has none, and leaves a member to the coordinator', async () => {
+    expect(await rejoin('master')).toMatchObject({ exitCode: 0 });
+    pool.otherConfig['gfs2:cluster'] = 'enabled';
+    expect(await rejoin('slave:192.0.2.1')).toMatchObject({ exitCode: 0 });
+    expect(pool.changes).toEqual([]);
+    expect(existsSync(due())).toBe(false);
   });
 });
 

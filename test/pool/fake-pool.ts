@@ -30,6 +30,8 @@ export interface FakePool extends AsyncDisposable {
   /** By their uuids. */
   readonly vdis: Map<string, FakeVdi>;
   readonly pluggedSrs: Set<string>;
+  /** The PBDs of those SRs that are not attached, as `SR HOST`. */
+  readonly unplugged: Set<string>;
   haEnabled: boolean;
   haStack: string;
   /** The names of the tasks that run. */
@@ -58,6 +60,7 @@ export async function serveFakePool(socket: string, hosts: readonly FakeHost[]):
     secrets: new Map(),
     vdis: new Map(),
     pluggedSrs: new Set(),
+    unplugged: new Set(),
     haEnabled: false,
     haStack: 'xhad',
     tasks: [],
@@ -156,10 +159,12 @@ function callsOf(pool: Omit<FakePool, typeof Symbol.asyncDispose>): Readonly<Rec
         [...pool.pluggedSrs].flatMap((SR) =>
           pool.hosts.map(({ name }) => [
             `${SR} ${name}`,
-            { SR, host: name, currently_attached: true, device_config: {} },
+            { SR, host: name, currently_attached: !pool.unplugged.has(`${SR} ${name}`), device_config: {} },
           ]),
         ),
       ),
+    'PBD.plug': (ref = '') => void pool.unplugged.delete(ref),
+    'SR.get_type': () => 'gfs2',
     'SR.get_name_label': (ref = '') => ref,
     'SR.get_PBDs': (ref = '') => [`PBD of ${ref}`],
     'PBD.get_currently_attached': (ref = '') => pool.pluggedSrs.has(ref.slice('PBD of '.length)),
