@@ -63,6 +63,8 @@ const services = {
   dlm: `${noManualStop}${quickStop}${killOnlyWhenSure}${promptFence}`,
   iscsid: '',
   multipathd: '',
+  // Its stop (blkdeactivate of lvm2) turns off the queueing of all multipath maps, and unmounts their filesystems.
+  'blk-availability': '',
 } as const;
 
 /** All files that the set-up installs. */

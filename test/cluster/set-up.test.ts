@@ -81,7 +81,7 @@ it('writes what corosync, dlm and systemd need, and keeps secrets from others', 
   expect(written['corosync/authkey']).toBe(`400 ${Buffer.from(key, 'base64').toString('latin1')}`);
   expect(written['corosync/corosync.conf']).toMatch(/^644 .*cluster_name: pool/s);
   expect(written['dlm/dlm.conf']).toMatch(/^600 .*password=S3cretMarker1/s);
-  for (const service of ['corosync', 'dlm', 'iscsid', 'multipathd']) {
+  for (const service of ['corosync', 'dlm', 'iscsid', 'multipathd', 'blk-availability']) {
     expect(written[`systemd/system/${service}.service.d/50-gfs2-iscsi-sr.conf`]).toMatch(
       /^644 .*\nWants=remote-fs-pre\.target\nBefore=remote-fs-pre\.target\n/s,
     );
@@ -181,7 +181,7 @@ it.each(['stop', 'leave'])(
       const { exitCode, stderr } = await runOnHost(clusterCommand(word), '');
       expect([stderr, exitCode]).toEqual(['', 0]);
       expect(readdirSync(join(folder, 'run'), { recursive: true })).toEqual(present);
-      expect(Object.keys(files())).toHaveLength(word === 'leave' ? 0 : 7);
+      expect(Object.keys(files())).toHaveLength(word === 'leave' ? 0 : 8);
       rmSync(join(folder, 'run/systemd'), { recursive: true, force: true });
     }
   },
