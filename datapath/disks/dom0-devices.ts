@@ -25,6 +25,11 @@ export function implementationsFor(
   canConnectNbd: () => boolean,
 ): readonly Implementation[] {
   const hasServer = all.some(([kind]) => kind === 'Nbd');
-  if (!isDom0Plug(domain) || !hasServer || !canConnectNbd()) return all;
+  if (!hasServer || needsDevice(domain, canConnectNbd)) return all;
   return all.filter(([kind]) => kind !== 'BlockDevice');
+}
+
+/** Whether a domain uses the block device of a disk that also has an NBD server. */
+export function needsDevice(domain: string, canConnectNbd = canXapiConnectNbd): boolean {
+  return !isDom0Plug(domain) || !canConnectNbd();
 }

@@ -136,6 +136,12 @@ export interface DiskDriver<R extends ActivationRecord, Server> {
   start(activation: Activation, state: ActivationState<R>): Promise<void>;
   /** Makes sure that the users of an active disk find its server. */
   publish(disk: Disk, server: Server, record: R): Promise<void> | void;
+  /**
+   * Gives a block device to an active disk that was started without one; see dom0-devices.ts.
+   *
+   * @returns the new record.
+   */
+  addDevice?(disk: Disk, record: R, state: ActivationState<R>): Promise<R>;
   /** Operations on an active disk that is written. First completes the work of calls that died. */
   control?(disk: Disk, server: Server, record: R): Promise<RunningDisk>;
   /**

@@ -1,30 +1,24 @@
-/**
- * Block devices of the kernel's NBD client (nbd.ko), which dom0's other block drivers and Xen's blkback use.
- *
- * nbd-client connects them. With Linux 4.12 or later it uses netlink, so that it does not have to keep
- * running.
- */
-import { closeSync, existsSync, openSync, readdirSync, realpathSync } from 'node:fs';
+/** Block devices of the kernel's NBD client (nbd.ko), which dom0's other block drivers and Xen's blkback use. */
+import { closeSync, existsSync, openSync, realpathSync } from 'node:fs';
 import { release } from 'node:os';
-import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { waitsFor } from '../../src/call/deadline.ts';
-import { hasCommand } from '../../src/commands/find-command.ts';
-import { hostPaths } from '../../src/host-paths.ts';
-import { lock } from '../../src/locks/flock.ts';
-import { makeHostFolder } from '../../src/own-folder.ts';
-import { programName, readLines, readText } from '../../src/proc.ts';
+import { programName, readLines } from '../../src/proc.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
 import { findHolders } from '../block-device/holders.ts';
+import { disconnect, nbdKernel, setDisconnectOnClose, sizeOf } from './kernel.ts';
+import {
+  devicesOfXapi,
+  hasClaimed,
+  makeDevices,
+  makeDevicesOfXapi,
+  releaseNumber,
+  takeNumber,
+} from './numbers.ts';
+import { openExport } from './open-export.ts';
 
-/** Milliseconds to wait for other calls that choose a device. */
-const chooseTimeout = 30_000;
-/** Milliseconds for the kernel to connect or disconnect a device. */
+/** Milliseconds for the kernel to disconnect a device. */
 const kernelTimeout = 5_000;
-/** Milliseconds for one run of nbd-client. */
-const clientTimeout = 10_000;
-/** Milliseconds for all runs of nbd-client that may be needed to find a free device. */
-const connectLimit = 60_000;
 
 /** A device that is connected to one of our servers, or will be. */
 export interface NbdDevice {
@@ -39,89 +33,92 @@ export interface NbdDevice {
 
 /** `/dev/nbd<number>`. */
 export function nbdPath({ number }: NbdDevice): string {
-  return `/dev/${nameOf(number)}`;
+  return `/dev/nbd${number}`;
+}
+
+/** Whether the kernel's module is loaded. */
+export function isNbdLoaded(): boolean {
+  return existsSync('/sys/module/nbd');
 }
 
 /**
- * Whether this host has NBD devices and nbd-client.
+ * Whether this host has NBD devices. Loads the kernel's module if necessary, and makes the devices for xapi.
  *
- * @param load whether to load the kernel's module if necessary.
+ * @throws PluginError `NbdFailed`.
  */
-export async function hasNbdDevices(load = true): Promise<boolean> {
-  if (!hasCommand('nbd-client')) return false;
-  if (existsSync('/sys/module/nbd') || !load) return existsSync('/sys/module/nbd');
-  try {
-    const { run } = await import('../../src/commands/run.ts');
-    // No partitions, because holders of a partition would not appear as users of the disk. Partitions are the
-    // guest's business.
-    await run('modprobe', ['nbd', 'max_part=0']);
-  } catch {
-    // The kernel has no such module.
+export async function hasNbdDevices(): Promise<boolean> {
+  if (!isNbdLoaded() && existsSync(`/lib/modules/${release()}`)) {
+    const { CommandError, run } = await import('../../src/commands/run.ts');
+    try {
+      // Partitions are the guest's business.
+      await run('modprobe', ['nbd', 'max_part=0', `nbds_max=${devicesOfXapi}`]);
+    } catch (error) {
+      // The kernel has no such module.
+      if (!(error instanceof CommandError)) throw error;
+    }
   }
-  return existsSync('/sys/module/nbd');
+  if (!isNbdLoaded()) return false;
+  makeDevicesOfXapi(nbdKernel);
+  return true;
+}
+
+/** As {@link hasNbdDevices}, and makes devices for the next disks, so that their activations are short. */
+export async function prepareNbdDevices(): Promise<boolean> {
+  if (!(await hasNbdDevices())) return false;
+  makeDevices(nbdKernel);
+  return true;
 }
 
 /**
  * Connects a free device to a server.
  *
- * @param socket of the server; `name` is that of its export, and `size` its size in bytes.
+ * @param socket of the server; `name` is that of its export.
  * @param onChosen receives the device before it is connected, so that a record can name it.
  * @throws PluginError `NbdFailed`.
  */
 export async function connectNbd(
-  { socket, name, size, readOnly }: NbdServer,
+  { socket, name, readOnly }: NbdServer,
   onChosen: (device: NbdDevice) => void,
 ): Promise<NbdDevice> {
-  // Without the lock, concurrent activations would choose the same device.
-  const choosing = openSync(join(makeFolder(), 'nbd.lock'), 'a', 0o600);
-  try {
-    waitsFor('an NBD device to be connected', chooseTimeout + connectLimit);
-    await lock(choosing, 'exclusive', chooseTimeout, 'the choice of an NBD device');
-    let why = '';
-    for (const number of candidates()) {
-      const device: NbdDevice = { number, size, socket };
-      onChosen(device);
-      const args = [
-        '-unix',
-        socket,
-        nbdPath(device),
-        '-name',
-        name,
-        '-block-size',
-        '512',
-        ...timeoutOptions(),
-      ];
-      const failure = await nbdClient([...args, ...(readOnly ? ['-readonly'] : [])]);
-      if (failure === undefined) return await waitUntilConnected(device);
-      // Another program may have taken the device first.
-      why = failure;
-      if (clientOf(number) === undefined) break;
-    }
-    throw new PluginError('NbdFailed', `No NBD device could be connected: ${why || 'none is free'}.`);
-  } finally {
-    closeSync(choosing);
-  }
+  waitsFor('an NBD device to be connected');
+  using opened = openExport(socket, name);
+  const { size } = opened;
+  const number = await takeNumber(
+    nbdKernel,
+    socket,
+    (chosen) => onChosen({ number: chosen, size, socket }),
+    (chosen) => nbdKernel.connect(chosen, opened, readOnly),
+  );
+  const device = { number, size, socket, client: nbdKernel.clientOf(number) ?? '' };
+  const found = sizeOf(number);
+  if (found === size) return device;
+  await dropNbd(device);
+  throw new PluginError(
+    'NbdFailed',
+    `${nbdPath(device)} has ${found} bytes, and not the ${size} of its disk.`,
+  );
 }
 
 /** An export to connect to. */
 export interface NbdServer {
   readonly socket: string;
   readonly name: string;
-  readonly size: number;
   readonly readOnly: boolean;
 }
 
 /** Whether a device is still connected as its record says. */
 export function isConnected({ number, size, socket, client }: NbdDevice): boolean {
-  const now = clientOf(number);
-  if (now === undefined) return false;
+  const now = nbdKernel.clientOf(number);
+  // One process connects many devices, so only the claim shows that no other disk has got the device.
+  const isClaimed = hasClaimed(number, socket);
+  if (now === undefined || isClaimed === false) return false;
   if (client !== undefined) return now === client;
   // A call chose this device and died before it recorded the connection. Another disk of the same size may
   // have taken the device since then. In that case, our server has no client.
   return (
     sizeOf(number) === size &&
     countClients(socket) > 0 &&
-    (!existsSync(`/proc/${now}`) || programName(Number(now)) === 'nbd-client')
+    (isClaimed === true || !existsSync(`/proc/${now}`) || programName(Number(now)) === 'nbd-client')
   );
 }
 
@@ -146,81 +143,50 @@ export function countClients(socket: string): number {
  * reused before.
  */
 export async function dropNbd(device: NbdDevice, timeout = kernelTimeout): Promise<boolean> {
-  if (!isConnected(device)) return true;
-  await nbdClient(['-d', nbdPath(device)]);
-  for (const end = performance.now() + timeout; isConnected(device); await sleep(5)) {
-    if (performance.now() >= end) return false;
-  }
-  return true;
+  const wasConnected = isConnected(device);
+  if (wasConnected) disconnect(device.number);
+  const isFree = await untilDisconnected(device, timeout);
+  // After a growth, a later connection of the same disk can have the device and its claim.
+  const isReused =
+    !wasConnected && device.client !== undefined && nbdKernel.clientOf(device.number) !== undefined;
+  if (!isReused) releaseNumber(device.number, device.socket);
+  return isFree;
 }
 
 /**
- * Options against the kernel's request timeout, because a disk can be paused for a long time. Only Linux 4.9
- * to 5.3 give up requests after 30 s if no limit is set (nbd_xmit_timeout in drivers/block/nbd.c).
+ * Disconnects a device as soon as it has no users. The kernel counts them, so no process is searched.
+ *
+ * @returns false if the device is still in use after the timeout. It stays connected then.
  */
-function timeoutOptions(): readonly string[] {
-  const [major = 0, minor = 0] = release().split('.').map(Number);
-  const isShort = (major === 4 && minor >= 9) || (major === 5 && minor < 4);
-  // The kernel counts the time in 32 bits, with up to 1000 ticks per second.
-  return isShort ? ['-timeout', '1000000'] : [];
+export async function dropUnusedNbd(device: NbdDevice, timeout: number): Promise<boolean> {
+  if (!isConnected(device)) return true;
+  if (!setDisconnectOnClose(device.number, true)) return await dropWithoutHolders(device, timeout);
+  // The kernel acts only when a user closes the device.
+  closeSync(openSync(nbdPath(device), 'r'));
+  if (await untilDisconnected(device, timeout)) return true;
+  keepConnected(device);
+  return false;
 }
 
-/** Lists the free devices, and then a number for which the kernel makes a new one. */
-function candidates(): readonly number[] {
-  const all = readdirSync('/sys/block').flatMap((name) => {
-    const number = /^nbd([0-9]+)$/.exec(name)?.[1];
-    return number === undefined ? [] : [Number(number)];
-  });
-  const free = all
-    .toSorted((a, b) => a - b)
-    .filter((number) => clientOf(number) === undefined && findHolders(nameOf(number)).length === 0);
-  return [...free, Math.max(-1, ...all) + 1];
+/** Undoes a {@link dropUnusedNbd} that has not disconnected the device. */
+export function keepConnected(device: NbdDevice): void {
+  if (isConnected(device)) setDisconnectOnClose(device.number, false);
 }
 
-/** Waits until a device is connected and has the disk's size. */
-async function waitUntilConnected(device: NbdDevice): Promise<NbdDevice> {
-  const end = performance.now() + kernelTimeout;
-  for (;;) {
-    const client = clientOf(device.number);
-    const size = sizeOf(device.number);
-    if (client !== undefined && size === device.size) return { ...device, client };
-    if (performance.now() >= end) {
-      if (client !== undefined) await dropNbd({ ...device, client });
-      throw new PluginError(
-        'NbdFailed',
-        `${nbdPath(device)} has ${size} bytes, and not the ${device.size} of its disk.`,
-      );
-    }
-    await sleep(5);
+/** For a device that an earlier version connected by an nbd-client without netlink. */
+async function dropWithoutHolders(device: NbdDevice, timeout: number): Promise<boolean> {
+  const end = performance.now() + timeout;
+  for (; findHolders(`nbd${device.number}`).length > 0; await sleep(20)) {
+    if (performance.now() >= end) return false;
   }
+  return await dropNbd(device);
 }
 
-/** Runs nbd-client. Returns the error, or undefined on success. */
-async function nbdClient(args: readonly string[]): Promise<string | undefined> {
-  const { CommandError, run } = await import('../../src/commands/run.ts');
-  try {
-    await run('nbd-client', args, { timeout: clientTimeout });
-    return undefined;
-  } catch (error) {
-    if (error instanceof CommandError) return error.message;
-    throw error;
+async function untilDisconnected(device: NbdDevice, timeout: number): Promise<boolean> {
+  const end = performance.now() + timeout;
+  for (let wait = 1; isConnected(device); wait = Math.min(wait * 1.5, 20)) {
+    if (performance.now() >= end) return false;
+    await sleep(wait);
   }
-}
-
-function makeFolder(): string {
-  makeHostFolder(hostPaths.run, 0o755);
-  return hostPaths.run;
-}
-
-function nameOf(number: number): string {
-  return `nbd${number}`;
-}
-
-/** The process that connected a device. The kernel shows it while the device is connected. */
-function clientOf(number: number): string | undefined {
-  return readText(`/sys/block/${nameOf(number)}/pid`);
-}
-
-function sizeOf(number: number): number {
-  return Number(readText(`/sys/block/${nameOf(number)}/size`) ?? 0) * 512;
+  return true;
 }

@@ -6,13 +6,22 @@ import { faultPoint } from '../../src/fault-point.ts';
 import { log } from '../../src/posix/log.ts';
 import { readText } from '../../src/proc.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
-import { describeHolders, findHolders } from '../block-device/holders.ts';
+import { describeHolders } from '../block-device/holders.ts';
 import { pointDeviceLink, removeDeviceLink } from '../disks/device-link.ts';
 import { flushFile } from '../disks/flush.ts';
 import { lossyTimeout, tolerate } from '../disks/lossy.ts';
-import { connectNbd, dropNbd, isConnected, type NbdDevice, type NbdServer, nbdPath } from './device.ts';
+import {
+  connectNbd,
+  dropNbd,
+  dropUnusedNbd,
+  isConnected,
+  keepConnected,
+  type NbdDevice,
+  type NbdServer,
+  nbdPath,
+} from './device.ts';
 import type { DeviceChange } from './device-change.ts';
-import { createMap, devicesBelow, hasMaps, mapDevice, removeMap } from './map.ts';
+import { createMap, devicesBelow, hasMaps, mapAbove, mapDevice, removeMap, removeUnusedMap } from './map.ts';
 import { canReconfigure, reconfiguration } from './reconfigure.ts';
 import { laterDevices, remapping } from './remap.ts';
 
@@ -23,6 +32,8 @@ const closeTimeout = 5_000;
 export interface DiskDevice extends NbdDevice {
   /** The device-mapper device on top, which users open instead if the kernel cannot grow NBD devices. */
   readonly map?: string;
+  /** The kernel's name of the map, such as `dm-3`. Absent until the map exists, and in records of earlier versions. */
+  readonly mapNode?: string | undefined;
 }
 
 /**
@@ -37,7 +48,7 @@ export async function connectDevice(
   server: NbdServer,
   canGrow: boolean,
   note: (device: DiskDevice) => void,
-): Promise<void> {
+): Promise<DiskDevice> {
   // The name is random, because a map that lost its disk may still exist.
   const map =
     canGrow && !canReconfigure() && hasMaps() ? { map: `gfs2-sr-${randomBytes(8).toString('hex')}` } : {};
@@ -45,18 +56,23 @@ export async function connectDevice(
     note({ ...chosen, ...map });
     faultPoint('activate.chosen');
   });
-  const device: DiskDevice = { ...connected, ...map };
+  let device: DiskDevice = { ...connected, ...map };
   faultPoint('activate.connected');
   note(device);
   if (device.map !== undefined) await createMap(device.map, device);
   faultPoint('activate.mapped');
+  if (device.map !== undefined) {
+    device = { ...device, mapNode: mapAbove(device.map, device) };
+    note(device);
+  }
   publishDevice(key, device);
   faultPoint('activate.linked');
+  return device;
 }
 
 /** The path of a disk's device. */
 export function devicePath(device: DiskDevice): string {
-  const map = device.map === undefined ? undefined : mapDevice(device.map);
+  const map = findMap(device);
   return map === undefined ? nbdPath(device) : `/dev/${map}`;
 }
 
@@ -70,6 +86,12 @@ export function publishDevice(key: string, device: DiskDevice | undefined): void
   if (device !== undefined) pointDeviceLink(key, devicePath(device));
 }
 
+/** Publishes the device of a disk that is activated again, after a release that may have died while it waited. */
+export function republishDevice(key: string, device: DiskDevice | undefined, wasReleased: boolean): void {
+  if (wasReleased && device !== undefined && device.map === undefined) keepConnected(device);
+  publishDevice(key, device);
+}
+
 /** Whether a disk's block device, if it has one, is still connected. Only our calls should disconnect it. */
 export function hasItsDevice(device: DiskDevice | undefined): boolean {
   return device === undefined || isDeviceConnected(device);
@@ -78,7 +100,9 @@ export function hasItsDevice(device: DiskDevice | undefined): boolean {
 /** Whether a disk's device is connected, as far as the kernel shows that. */
 export function isDeviceConnected(device: DiskDevice): boolean {
   if (device.map === undefined) return isConnected(device);
-  return devicesBelow(device.map).some((name) => readText(`/sys/block/${name}/pid`) !== undefined);
+  return devicesBelow(device.map, device.mapNode).some(
+    (name) => readText(`/sys/block/${name}/pid`) !== undefined,
+  );
 }
 
 /**
@@ -105,7 +129,7 @@ export async function disconnectDevice(
   removeDeviceLink(key);
   if (device === undefined) return;
   try {
-    await untilClosed(device, lossy ? lossyTimeout : closeTimeout);
+    await dropWhenClosed(device, lossy ? lossyTimeout : closeTimeout);
   } catch (error) {
     if (!lossy || !(error instanceof PluginError && error.name === 'DeviceInUse')) throw error;
     log('warning', `${error.message} It is disconnected all the same.`);
@@ -124,25 +148,35 @@ export async function removeDevice(key: string, device: DiskDevice | undefined):
   if (device !== undefined) await drop(key, device, true);
 }
 
-/**
- * Waits until a device has no users. The kernel would disconnect it while it is in use, and their I/O would
- * fail.
- */
-async function untilClosed(device: DiskDevice, timeout: number): Promise<void> {
-  for (const end = performance.now() + timeout; ; await sleep(20)) {
-    const name = deviceName(device);
-    if (!isDeviceConnected(device) || findHolders(name).length === 0) return;
-    if (performance.now() < end) continue;
-    throw new PluginError(
-      'DeviceInUse',
-      `/dev/${name} is still in use by ${describeHolders(name)}. Stop that use, and repeat the call.`,
-    );
-  }
+/** Removes the device that users open, after they have closed it. Otherwise their I/O would fail. */
+async function dropWhenClosed(device: DiskDevice, timeout: number): Promise<void> {
+  const isDropped =
+    device.map === undefined
+      ? await dropUnusedNbd(device, timeout)
+      : await dropUnusedMap(device.map, device, timeout);
+  if (isDropped) return;
+  const name = deviceName(device);
+  throw new PluginError(
+    'DeviceInUse',
+    `/dev/${name} is still in use by ${describeHolders(name)}. Stop that use, and repeat the call.`,
+  );
 }
 
-/** Disconnects a device and its map. Returns whether all NBD devices of the disk are free. */
+async function dropUnusedMap(map: string, device: DiskDevice, timeout: number): Promise<boolean> {
+  const end = performance.now() + timeout;
+  for (let wait = 5; findMap(device) !== undefined; wait = Math.min(wait * 2, 250)) {
+    if (await removeUnusedMap(map)) break;
+    // The users of a map without a connection have lost their disk already.
+    if (!isDeviceConnected(device)) break;
+    if (performance.now() >= end) return false;
+    await sleep(wait);
+  }
+  return true;
+}
+
+/** Disconnects a device and its map, even if they are in use. Returns whether all NBD devices of the disk are free. */
 async function drop(key: string, device: DiskDevice, lossy: boolean): Promise<boolean> {
-  if (device.map !== undefined) await removeMap(device.map, lossy);
+  if (device.map !== undefined && findMap(device) !== undefined) await removeMap(device.map);
   let isFree = true;
   for (const each of [device, ...laterDevices(key).devices]) {
     isFree = (await dropNbd(each, lossy ? lossyTimeout : undefined)) && isFree;
@@ -152,4 +186,8 @@ async function drop(key: string, device: DiskDevice, lossy: boolean): Promise<bo
 
 function deviceName(device: DiskDevice): string {
   return basename(devicePath(device));
+}
+
+function findMap({ map, mapNode }: DiskDevice): string | undefined {
+  return map === undefined ? undefined : mapDevice(map, mapNode);
 }

@@ -20,14 +20,27 @@ export function hasMaps(): boolean {
   return hasCommand('dmsetup');
 }
 
-/** The kernel's name of a map, such as `dm-3`; undefined if the map does not exist. */
-export function mapDevice(name: string): string | undefined {
-  return listFolder('/sys/block').find((device) => readText(`/sys/block/${device}/dm/name`) === name);
+/**
+ * The kernel's name of a map, such as `dm-3`; undefined if the map does not exist.
+ *
+ * @param known the name that the map got when it was made. Without it, all devices are searched.
+ */
+export function mapDevice(name: string, known?: string): string | undefined {
+  return findNamed(name, known === undefined ? listFolder('/sys/block') : [known]);
+}
+
+/** The kernel's name of a map that was just made on a device. */
+export function mapAbove(name: string, { number }: NbdDevice): string | undefined {
+  return findNamed(name, listFolder(`/sys/block/nbd${number}/holders`));
+}
+
+function findNamed(name: string, devices: readonly string[]): string | undefined {
+  return devices.find((device) => readText(`/sys/block/${device}/dm/name`) === name);
 }
 
 /** The devices below a map, such as `nbd3`, including one that was only loaded. */
-export function devicesBelow(name: string): readonly string[] {
-  const device = mapDevice(name);
+export function devicesBelow(name: string, known?: string): readonly string[] {
+  const device = mapDevice(name, known);
   return device === undefined ? [] : listFolder(`/sys/block/${device}/slaves`);
 }
 
@@ -70,15 +83,21 @@ export async function numberBelow(name: string): Promise<number | undefined> {
   return number === undefined ? undefined : Number(number);
 }
 
-/**
- * Removes a map, if it exists.
- *
- * @param lossy whether to remove it while it is in use. All further requests then fail, and the map
- * disappears with its last user.
- */
-export async function removeMap(name: string, lossy: boolean): Promise<void> {
-  if (mapDevice(name) === undefined) return;
-  await dmsetup('remove', ...(lossy ? ['--force', '--deferred'] : ['--retry']), name);
+/** Removes a map, even if it is in use. All further requests then fail, and the map disappears with its last user. */
+export async function removeMap(name: string): Promise<void> {
+  await dmsetup('remove', '--force', '--deferred', name);
+}
+
+/** Removes a map unless it is in use. The kernel counts its users, so no process is searched. */
+export async function removeUnusedMap(name: string): Promise<boolean> {
+  const { CommandError } = await import('../../src/commands/run.ts');
+  try {
+    await dmsetup('remove', name);
+    return true;
+  } catch (error) {
+    if (error instanceof CommandError && /resource busy|in use/i.test(error.message)) return false;
+    throw error;
+  }
 }
 
 function table(device: NbdDevice): string {

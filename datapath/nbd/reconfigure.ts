@@ -6,16 +6,13 @@ import { fstatSync, writeFileSync } from 'node:fs';
 import { release } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { hasCommand } from '../../src/commands/find-command.ts';
-import { type Attribute, NetlinkRefusal, nested, u32, u64, withFamily } from '../../src/netlink/generic.ts';
+import { u64 } from '../../src/netlink/generic.ts';
 import { programName } from '../../src/proc.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
 import { countClients, type NbdDevice, nbdPath } from './device.ts';
 import type { DeviceChange } from './device-change.ts';
+import { attributes, reconfigure, socketAttribute } from './kernel.ts';
 import { openExport } from './open-export.ts';
-
-const reconfigure = 3;
-/** NBD_ATTR_*, NBD_SOCK_ITEM and NBD_SOCK_FD. */
-const attributes = { index: 1, size: 2, sockets: 7, deadTimeout: 8, socketItem: 1, socketFd: 1 } as const;
 
 /** Seconds that requests wait for a new connection. Longer than any failure of the storage. */
 const suspendLimit = 86_400;
@@ -38,14 +35,14 @@ export function reconfiguration(device: NbdDevice): DeviceChange {
     require: (path) => requireNetlink(device, path),
     async suspend() {
       setRequestTimeout(device, shortRequestTimeout);
-      change(device, [u64(attributes.deadTimeout, suspendLimit)]);
+      reconfigure(device.number, [u64(attributes.deadTimeout, suspendLimit)]);
       await sleep(drainTime);
     },
     async reconnect(name) {
       if (countClients(device.socket) === 0) await reconnect(device, name);
     },
     async resume() {
-      change(device, [u64(attributes.deadTimeout, 0)]);
+      reconfigure(device.number, [u64(attributes.deadTimeout, 0)]);
       setRequestTimeout(device, defaultRequestTimeout);
     },
   };
@@ -95,8 +92,7 @@ async function reconnect(device: NbdDevice, name: string): Promise<void> {
 
 function offerConnection(device: NbdDevice, name: string): number {
   using opened = openExport(device.socket, name);
-  const socket = nested(attributes.socketItem, [u32(attributes.socketFd, opened.fd)]);
-  change(device, [u64(attributes.size, opened.size), nested(attributes.sockets, [socket])]);
+  reconfigure(device.number, [u64(attributes.size, opened.size), socketAttribute(opened.fd)]);
   return fstatSync(opened.fd).ino;
 }
 
@@ -111,17 +107,6 @@ async function isConnectionOf(server: string, inode: number): Promise<boolean> {
     const fields = line.trim().split(/\s+/);
     return fields.includes(server) && fields.at(-1) === String(inode);
   });
-}
-
-function change(device: NbdDevice, changes: readonly Attribute[]): void {
-  try {
-    withFamily('nbd', (nbd) => nbd.execute(reconfigure, [u32(attributes.index, device.number), ...changes]));
-  } catch (error) {
-    if (!(error instanceof NetlinkRefusal)) throw error;
-    throw new PluginError('NbdFailed', `${nbdPath(device)} cannot be changed: ${error.message}.`, {
-      cause: error,
-    });
-  }
 }
 
 function setRequestTimeout(device: NbdDevice, milliseconds: number): void {

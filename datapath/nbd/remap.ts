@@ -11,7 +11,6 @@ import { processPaths } from '../disks/paths.ts';
 import { connectNbd, countClients, dropNbd, type NbdDevice } from './device.ts';
 import type { DeviceChange } from './device-change.ts';
 import { clearMap, loadMap, numberBelow, resumeMap, suspendMap } from './map.ts';
-import { openExport } from './open-export.ts';
 
 /** The NBD devices of a disk, except the one in its record. */
 interface LaterDevices {
@@ -44,7 +43,7 @@ export function remapping(key: string, map: string, first: NbdDevice): DeviceCha
       await clearMap(map);
       const kept = await dropOthers();
       if (!isMoving && countClients(socket) > 0) return;
-      const server = { socket, name, size: sizeOfExport(socket, name), readOnly: false };
+      const server = { socket, name, readOnly: false };
       const note = (device: NbdDevice): void =>
         noteDevices(key, { devices: [...kept, device], isMoving: true });
       const next = await connectNbd(server, note);
@@ -68,9 +67,4 @@ export function laterDevices(key: string): LaterDevices {
 
 function noteDevices(key: string, devices: LaterDevices): void {
   writeFileAtomically(processPaths(key).devices, JSON.stringify(devices));
-}
-
-function sizeOfExport(socket: string, name: string): number {
-  using opened = openExport(socket, name);
-  return opened.size;
 }

@@ -9,7 +9,7 @@ import { findProcess } from '../disks/process.ts';
 import { lockChain } from '../images/chain.ts';
 import { checkImage } from '../images/image.ts';
 import { countClients } from '../nbd/device.ts';
-import { publishDevice } from '../nbd/disk-device.ts';
+import { republishDevice } from '../nbd/disk-device.ts';
 import { takeConnection } from '../nbd/take-connection.ts';
 import { type BlockNode, type InputOutput, leafNode } from '../qemu/block-nodes.ts';
 import { controlQemu } from '../qemu/control.ts';
@@ -73,8 +73,8 @@ export const qcow2FileDriver: DiskDriver<ProcessRecord, DiskServer> = {
     return describeServed(record, served, access);
   },
   start,
-  async publish({ key, path }, { pid }, { nbd }) {
-    publishDevice(key, nbd);
+  async publish({ key, path }, { pid }, { nbd, isLeft }) {
+    republishDevice(key, nbd, isLeft === true);
     await recoverResize({ key, path, pid, device: nbd });
   },
   async control({ key, path }, { pid }, { process, nbd }) {
@@ -105,6 +105,6 @@ async function start(activation: Activation, state: ActivationState<ProcessRecor
   const record: ProcessRecord = { ...newRecord(activation), scheme: 'qcow2+file' };
   await startServer(qcow2FileDriver, activation, state, record, async () => {
     const { pid, io } = await startProcess(key, chain, readOnly);
-    return { process: { pid, depth: chain.images.length, io }, size: Number(chain.size) };
+    return { pid, depth: chain.images.length, io };
   });
 }

@@ -4,21 +4,16 @@ import { basename } from 'node:path';
 import { faultPoint } from '../../src/fault-point.ts';
 import { log } from '../../src/posix/log.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
-import type { ActivationRecord, ActivationState } from '../disks/activation-state.ts';
+import type { ActivationState } from '../disks/activation-state.ts';
 import { deviceImplementations } from '../disks/device-link.ts';
+import { needsDevice } from '../disks/dom0-devices.ts';
 import { type Activation, type Disk, type DiskDriver, forget } from '../disks/driver.ts';
 import { lossyTimeout, tolerate } from '../disks/lossy.ts';
 import { processPaths } from '../disks/paths.ts';
 import { findProcess, removeProcessFiles, waitForExit } from '../disks/process.ts';
-import { hasNbdDevices } from '../nbd/device.ts';
-import {
-  connectDevice,
-  type DiskDevice,
-  devicePath,
-  disconnectDevice,
-  hasItsDevice,
-  removeDevice,
-} from '../nbd/disk-device.ts';
+import { hasNbdDevices, isNbdLoaded, type NbdServer, prepareNbdDevices } from '../nbd/device.ts';
+import { connectDevice, devicePath, disconnectDevice, hasItsDevice } from '../nbd/disk-device.ts';
+import { addDevice, type DeviceRecord, removeDevices } from '../nbd/recorded-device.ts';
 import { requireWritten } from '../wait-for-space/last-writes.ts';
 import { diskNode } from './block-nodes.ts';
 import { beginCopy, cancelCopy, endCopies, pollCopy } from './copy-job.ts';
@@ -35,13 +30,9 @@ const endTimeout = 30_000;
 const lossyFlushTimeout = 10_000;
 
 /** A disk that a process serves. */
-export interface ServedRecord extends ActivationRecord {
+export interface ServedRecord extends DeviceRecord {
   /** The process, once it serves the disk. */
   readonly process?: { readonly pid: number };
-  /**
-   * The block device that is connected to the process, or will be. Absent if the kernel has no NBD devices.
-   */
-  readonly nbd?: DiskDevice;
 }
 
 /** The process of a disk. */
@@ -50,23 +41,14 @@ export interface DiskServer {
   readonly serving: boolean;
 }
 
-/** A started process, and its part of the disk's record. */
-export interface StartedServer<R extends ServedRecord> {
-  readonly process: NonNullable<R['process']>;
-  /** Bytes of the disk. */
-  readonly size: number;
-}
-
 /** The members that all these drivers share. */
 export const servedByQemu = {
   // A guest needs a block device, because QEMU's own back end cannot use an NBD server.
   async listImplementations({ key }) {
-    const device = (await hasNbdDevices()) ? deviceImplementations(key) : [];
+    const device = (await prepareNbdDevices()) ? deviceImplementations(key) : [];
     return [...device, ['Nbd', { uri: `nbd:unix:${processPaths(key).nbd}:exportname=${diskNode}` }]];
   },
-  describeHost: async () => [
-    `NBD devices: ${(await hasNbdDevices(false)) ? 'available' : 'missing, load the module nbd and install nbd-client'}`,
-  ],
+  describeHost: () => [`NBD devices: ${isNbdLoaded() ? 'available' : 'missing, load the module nbd'}`],
   processOf: ({ process }) => process?.pid,
   metersOf: ({ process, nbd }) => ({ device: nbd && basename(devicePath(nbd)), pid: process?.pid }),
   async find({ key }, record) {
@@ -82,12 +64,21 @@ export const servedByQemu = {
     poll: pollCopy,
     cancel: cancelCopy,
   },
+  async addDevice<R extends ServedRecord>({ key }: Disk, record: R, state: ActivationState<R>) {
+    if (record.nbd !== undefined || !(await hasNbdDevices())) return record;
+    const server = serverOf(key, record);
+    return await addDevice(key, server, !server.readOnly, record, state);
+  },
   describe: ({ pid }) => `is active in process ${pid} (qemu-storage-daemon)`,
   async cleanUp({ key }, record) {
-    await removeDevice(key, record?.nbd);
+    await removeDevices(key, record);
     removeProcessFiles(key);
   },
 } as const satisfies Partial<DiskDriver<ServedRecord, DiskServer>>;
+
+function serverOf(key: string, { mode }: ServedRecord): NbdServer {
+  return { socket: processPaths(key).nbd, name: diskNode, readOnly: mode === 'read-only' };
+}
 
 /** Describes a disk's process and block device for diagnostics. */
 export function describeServed({ nbd }: ServedRecord, served: string | undefined, access: string): string {
@@ -95,22 +86,22 @@ export function describeServed({ nbd }: ServedRecord, served: string | undefined
 }
 
 /**
- * Starts a disk's process, and connects a block device to it if this host has NBD devices.
+ * Starts a disk's process, and connects a block device to it if the domain needs one.
  *
  * A call that dies on the way leaves either nothing or a process. The next call finds the process by the open
  * file in the disk's folder, and stops it.
  *
  * @param intended the first record of the disk.
+ * @param startProcess returns the process's part of the record.
  */
 export async function startServer<R extends ServedRecord>(
   driver: DiskDriver<R, DiskServer>,
-  { disk, domain, mode }: Activation,
+  { disk, domain }: Activation,
   state: ActivationState<R>,
   intended: R,
-  startProcess: () => Promise<StartedServer<R>>,
+  startProcess: () => Promise<NonNullable<R['process']>>,
 ): Promise<void> {
   const { key, path } = disk;
-  const readOnly = mode === 'read-only';
   let record = intended;
   const note = (more: Partial<ServedRecord>): void => {
     record = { ...record, ...more };
@@ -119,12 +110,11 @@ export async function startServer<R extends ServedRecord>(
   note({});
   faultPoint('activate.intended');
   try {
-    const { process, size } = await startProcess();
-    note({ process });
+    note({ process: await startProcess() });
     faultPoint('activate.served');
-    if (await hasNbdDevices()) {
-      const server = { socket: processPaths(key).nbd, name: diskNode, size, readOnly };
-      await connectDevice(key, server, !readOnly, (nbd) => note({ nbd }));
+    if ((await hasNbdDevices()) && needsDevice(domain)) {
+      const server = serverOf(key, record);
+      await connectDevice(key, server, !server.readOnly, (nbd) => note({ nbd }));
     }
     note({ domains: [domain] });
     faultPoint('activate.recorded');

@@ -7,7 +7,7 @@ import { type Activation, type Disk, type DiskDriver, newRecord } from '../disks
 import type { FileUri } from '../disks/file-uri.ts';
 import { processPaths } from '../disks/paths.ts';
 import { findProcess } from '../disks/process.ts';
-import { publishDevice } from '../nbd/disk-device.ts';
+import { republishDevice } from '../nbd/disk-device.ts';
 import { type BlockNode, diskNode, fileNodeName } from './block-nodes.ts';
 import {
   type DiskServer,
@@ -17,12 +17,8 @@ import {
   startServer,
   stopServer,
 } from './disk-server.ts';
-import { sizeOfNode } from './graph.ts';
 import { flushProcess, makeProcessFolder, serveNodes } from './process.ts';
-import { withQmp } from './qmp.ts';
 
-/** Milliseconds for a process to report the size of its disk. */
-const askTimeout = 10_000;
 /** The ID of QEMU's object with the password for the server. */
 const secretId = 'password';
 
@@ -71,7 +67,7 @@ export function remoteDriver(storage: RemoteStorage): DiskDriver<RemoteRecord, D
       await storage.check(activation.disk);
       await start(driver, await storage.connection(activation.disk), activation, state);
     },
-    publish: ({ key }, _server, { nbd }) => publishDevice(key, nbd),
+    publish: ({ key }, _server, { nbd, isLeft }) => republishDevice(key, nbd, isLeft === true),
     async stop(disk, server, record, lossy) {
       await stopServer(disk, server, record, lossy, async (timeout) => {
         await flushProcess(disk.key, server.pid, disk.path, () => rawNode(false), timeout);
@@ -104,7 +100,7 @@ async function start(
         throw withoutDriver(error) ? missingDriver(driver.scheme, error) : error;
       }
     });
-    return { process: { pid }, size: await askSize(key) };
+    return { pid };
   });
 }
 
@@ -161,9 +157,4 @@ async function withSecret<T>(
   } finally {
     rmSync(file, { force: true });
   }
-}
-
-/** The size of a disk that is served, in bytes. */
-async function askSize(key: string): Promise<number> {
-  return await withQmp(processPaths(key).qmp, askTimeout, async (qmp) => await sizeOfNode(qmp, diskNode));
 }

@@ -2,20 +2,21 @@ import { existsSync } from 'node:fs';
 import { basename } from 'node:path';
 import { faultPoint } from '../../src/fault-point.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
-import type { ActivationRecord, ActivationState } from '../disks/activation-state.ts';
+import type { ActivationState } from '../disks/activation-state.ts';
+import { needsDevice } from '../disks/dom0-devices.ts';
 import { type Activation, type DiskDriver, forget, newRecord } from '../disks/driver.ts';
 import { lossyTimeout } from '../disks/lossy.ts';
 import { lockChain } from '../images/chain.ts';
 import { checkImage } from '../images/image.ts';
+import type { NbdServer } from '../nbd/device.ts';
 import {
   connectDevice,
-  type DiskDevice,
   devicePath,
   disconnectDevice,
   hasItsDevice,
-  publishDevice,
-  removeDevice,
+  republishDevice,
 } from '../nbd/disk-device.ts';
+import { addDevice, type DeviceRecord, removeDevices } from '../nbd/recorded-device.ts';
 import { controlTapdisk } from '../tapdisk/control.ts';
 import { connectionSocket, diskStatistics, tapdiskPaths } from '../tapdisk/paths.ts';
 import { isPausedForSpace, pauseForSpace, resumeTapdisk } from '../tapdisk/pausing.ts';
@@ -39,13 +40,11 @@ const synchronous = '/etc/tapdisk_use_dsync';
 const closeTimeout = 30_000;
 
 /** A disk that a tapdisk serves. */
-export interface TapdiskRecord extends ActivationRecord {
+export interface TapdiskRecord extends DeviceRecord {
   /** The known details of the tapdisk. */
   readonly tapdisk?: { readonly pid: number; readonly minor?: number };
   /** Images, from the disk's to the root. */
   readonly depth: number;
-  /** The block device that is connected to the tapdisk, or will be. Absent if guests need none. */
-  readonly nbd?: DiskDevice;
   readonly scheme: 'vhd+file';
 }
 
@@ -99,7 +98,11 @@ export const vhdFileDriver: DiskDriver<TapdiskRecord, TapdiskServer> = {
   serves: ({ serving }) => serving,
   describe: ({ pid }) => `is active in process ${pid} (tapdisk)`,
   start,
-  publish: ({ key }, _server, { nbd }) => publishDevice(key, nbd),
+  publish: ({ key }, _server, { nbd, isLeft }) => republishDevice(key, nbd, isLeft === true),
+  async addDevice({ key }, record, state) {
+    if (record.nbd !== undefined || !(await needsBlockDevice())) return record;
+    return await addDevice(key, serverOf(key, record), false, record, state);
+  },
   async control({ key, path }, { pid, minor }) {
     if (minor === undefined) throw new RangeError(`The tapdisk ${pid} serves nothing.`);
     return await controlTapdisk({ key, path, pid, minor });
@@ -119,7 +122,7 @@ export const vhdFileDriver: DiskDriver<TapdiskRecord, TapdiskServer> = {
   async cleanUp({ key }, record) {
     // After a killed tapdisk, a merge could still be writing to its images.
     await stopWriter(key);
-    await removeDevice(key, record?.nbd);
+    await removeDevices(key, record);
     await removeTapdiskFiles(key, hintOf(record));
   },
 };
@@ -156,9 +159,8 @@ async function start(activation: Activation, state: ActivationState<TapdiskRecor
       note({ tapdisk: { pid, ...(minor === undefined ? {} : { minor }) } }),
     );
     faultPoint('activate.served');
-    if (await needsBlockDevice()) {
-      const server = { socket: tapdiskPaths(key).nbd, name: exportName, size: Number(chain.size), readOnly };
-      await connectDevice(key, server, false, (nbd) => note({ nbd }));
+    if (needsDevice(domain) && (await needsBlockDevice())) {
+      await connectDevice(key, serverOf(key, record), false, (nbd) => note({ nbd }));
     }
     note({ domains: [domain] });
     faultPoint('activate.recorded');
@@ -168,6 +170,10 @@ async function start(activation: Activation, state: ActivationState<TapdiskRecor
     await forget(vhdFileDriver, disk, state);
     throw error;
   }
+}
+
+function serverOf(key: string, { mode }: TapdiskRecord): NbdServer {
+  return { socket: tapdiskPaths(key).nbd, name: exportName, readOnly: mode === 'read-only' };
 }
 
 function hintOf(record: TapdiskRecord | undefined): Tapdisk | undefined {

@@ -1,7 +1,7 @@
 /** The ways to reach a disk that a tapdisk serves. */
 import { deviceImplementations } from '../disks/device-link.ts';
 import type { Implementation } from '../disks/driver.ts';
-import { hasNbdDevices } from '../nbd/device.ts';
+import { hasNbdDevices, prepareNbdDevices } from '../nbd/device.ts';
 import { tapdiskPaths } from '../tapdisk/paths.ts';
 import { isTapbackRunning } from '../tapdisk/tapback.ts';
 
@@ -22,7 +22,7 @@ export async function listImplementations(key: string): Promise<readonly Impleme
       ['Nbd', { uri: socket }],
     ];
   }
-  const device = (await hasNbdDevices()) ? deviceImplementations(key) : [];
+  const device = (await prepareNbdDevices()) ? deviceImplementations(key) : [];
   return [...device, ['Nbd', { uri: socket }]];
 }
 

@@ -38,6 +38,8 @@ it('gives a connection that is ready for requests, and the size of the disk', ()
   {
     using opened = openExport(socket, 'disk');
     expect(opened.size).toBe(size);
+    // NBD_FLAG_SEND_FLUSH. Without it, the kernel would drop the flushes of guests.
+    expect(opened.flags & 0x4).toBe(0x4);
     expect(countClients(socket)).toBe(1);
   }
 });
@@ -71,6 +73,24 @@ it('says that a server speaks another protocol', async () => {
   expect(() => openExport(other, 'disk')).toThrow(/speaks another protocol/);
   speaker.kill();
   await once(speaker, 'exit');
+});
+
+it('opens the export of a server that lacks NBD_OPT_GO', async () => {
+  const old = join(folder, 'old');
+  const fakeServer = `require('node:net').createServer((c) => {
+    const answers = ['0003e889045565a9' + '00000007' + '80000001' + '00000000', '0000000000300000' + '0005'];
+    c.write(Buffer.concat([Buffer.from('NBDMAGICIHAVEOPT'), Buffer.from([0, 3])]));
+    c.on('data', () => c.write(Buffer.from(answers.shift(), 'hex')));
+  }).listen(${JSON.stringify(old)}, () => console.log('listens'))`;
+  const speaker = spawn(process.execPath, ['-e', fakeServer]);
+  await once(speaker.stdout, 'data');
+  try {
+    using opened = openExport(old, 'disk');
+    expect(opened).toMatchObject({ size, flags: 0x5 });
+  } finally {
+    speaker.kill();
+    await once(speaker, 'exit');
+  }
 });
 
 function serves(socket: string): boolean {
