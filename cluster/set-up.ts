@@ -14,6 +14,7 @@ import { formCorosyncConf } from './corosync-conf.ts';
 import { kernelLockspaces } from './dlm.ts';
 import { formDlmConf } from './dlm-conf.ts';
 import { hostFiles } from './host-files.ts';
+import { closePorts } from './ports.ts';
 import { unitFiles } from './unit-files.ts';
 
 /** The result of a set-up. */
@@ -102,6 +103,7 @@ export async function forgetCluster(): Promise<void> {
     removeFile(hostFiles[name]);
   for (const { path } of unitFiles) removeFile(`${hostFiles.systemd}/${path}`);
   if (isSystemdHost()) await reloadUnits();
+  await closePorts();
 }
 
 /** Makes corosync read its configuration again on every host of the cluster. Each host reads its own file. */

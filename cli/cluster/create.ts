@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { isIPv6 } from 'node:net';
-import { setUpCluster, startCluster } from '../../cluster/control.ts';
+import { setUpCluster, startCluster, tryOpenPorts } from '../../cluster/control.ts';
 import { hostAddresses, isInNetworkOf } from '../../cluster/members/addresses.ts';
 import { configurationOf, formRecord, parseRecord } from '../../cluster/members/record.ts';
 import { readText } from '../../src/proc.ts';
@@ -30,6 +30,7 @@ export async function create(args: readonly string[], terminal: Terminal): Promi
     }),
   );
   await setUpCluster(configurationOf(record, randomBytes(keyBytes)), formRecord(record));
+  await tryOpenPorts(terminal.note);
   await startCluster();
   terminal.print(`${name} (${addresses.join(', ')}) is the first host of ${record.name}.`);
   await printInvitation(terminal);

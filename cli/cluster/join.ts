@@ -1,4 +1,4 @@
-import { setUpCluster, startCluster } from '../../cluster/control.ts';
+import { setUpCluster, startCluster, tryOpenPorts } from '../../cluster/control.ts';
 import { parseInvitation } from '../../cluster/members/invitation.ts';
 import { askToJoin } from '../../cluster/members/join.ts';
 import { configurationOf, formRecord } from '../../cluster/members/record.ts';
@@ -19,6 +19,7 @@ export async function join(args: readonly string[], terminal: Terminal): Promise
   await requireReady(terminal);
   const { record, key } = await askToJoin(host, invitation, name);
   await setUpCluster(configurationOf(record, Buffer.from(key, 'base64')), formRecord(record));
+  await tryOpenPorts(terminal.note);
   const { waitsFor } = await startCluster();
   const names = record.nodes.filter((node) => node.name !== name).map((node) => node.name);
   terminal.print(

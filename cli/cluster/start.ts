@@ -2,9 +2,10 @@ import { readFlags } from '../command/index.ts';
 import type { Terminal } from '../text/terminal.ts';
 
 /** `gfs2-sr cluster start` */
-export async function start(args: readonly string[], { print }: Terminal): Promise<void> {
+export async function start(args: readonly string[], { print, note }: Terminal): Promise<void> {
   readFlags(args, []);
-  const { startCluster } = await import('../../cluster/control.ts');
+  const { startCluster, tryOpenPorts } = await import('../../cluster/control.ts');
+  await tryOpenPorts(note);
   const { waitsFor } = await startCluster();
   print(
     waitsFor === undefined ? 'The cluster runs on this host.' : `The cluster is started here. ${waitsFor}`,

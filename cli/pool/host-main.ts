@@ -5,7 +5,14 @@
 
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
-import { reloadCorosync, setUpCluster, startCluster, stopCluster } from '../../cluster/control.ts';
+import {
+  closePorts,
+  openPorts,
+  reloadCorosync,
+  setUpCluster,
+  startCluster,
+  stopCluster,
+} from '../../cluster/control.ts';
 import { hostFiles } from '../../cluster/host-files.ts';
 import type { HostCalls } from '../../cluster/pool/host-calls.ts';
 import { readKey } from '../../cluster/pool/key.ts';
@@ -13,15 +20,15 @@ import { planCluster } from '../../cluster/pool/plan.ts';
 import { readPool } from '../../cluster/pool/pool.ts';
 import { deselectStack, readStackSetting, selectStack } from '../../cluster/pool/stack-setting.ts';
 import { clusterState } from '../../cluster/status.ts';
-import packageJson from '../../package.json' with { type: 'json' };
 import { run } from '../../src/commands/run.ts';
 import { readInitiatorName } from '../../src/iscsi/initiator-name.ts';
 import { messageOf } from '../../src/text/error-message.ts';
+import { installedVersion } from '../../src/version.ts';
 import { withXenApi } from '../../src/xen-api.ts';
 import { findIssues } from '../preflight/index.ts';
 import { hasWatchdogForHa } from '../preflight/machine.ts';
 
-const { version } = packageJson;
+const version = installedVersion();
 /** Milliseconds for a request to xapi. */
 const limit = 30_000;
 
@@ -48,7 +55,12 @@ const calls: { readonly [Name in keyof HostCalls]: (args: Arguments) => Promise<
     );
     const { restartNeeded } = await setUpCluster(plan);
     selectStack();
-    return { digest: digest(), runsWithAnother: restartNeeded };
+    // A failure is part of the answer, because corosync must still read the new configuration.
+    const firewall = await openPorts().then(
+      (opened) => (opened === undefined ? {} : { opened }),
+      (error: unknown) => ({ notOpened: messageOf(error) }),
+    );
+    return { digest: digest(), runsWithAnother: restartNeeded, ...firewall };
   },
   async reload() {
     await reloadCorosync();
@@ -58,6 +70,7 @@ const calls: { readonly [Name in keyof HostCalls]: (args: Arguments) => Promise<
   async stop() {
     await stopCluster();
     deselectStack();
+    await closePorts();
     return {};
   },
   status: async () => ({

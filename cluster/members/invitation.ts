@@ -8,8 +8,7 @@ import { PluginError } from '../../src/smapi/errors.ts';
 import type { HostAddress } from './addresses.ts';
 import type { MembersRecord } from './record.ts';
 
-/** A TCP port. corosync uses the same number for UDP. */
-export const joinPort = 5405;
+export { joinPort } from '../firewall/rules.ts';
 
 /** The request of a joining host. */
 export interface JoinRequest {

@@ -43,7 +43,7 @@ beforeEach(() => {
 });
 afterEach(() => {
   for (const socket of sockets.splice(0)) socket.destroy();
-  invitations.close();
+  void invitations.close();
 });
 
 async function join(invitation: string, name: string): Promise<readonly string[]> {
@@ -52,6 +52,20 @@ async function join(invitation: string, name: string): Promise<readonly string[]
 }
 
 describe('an invitation', () => {
+  it('opens the firewall before it is handed out, and the last one closes it', async () => {
+    const states: boolean[] = [];
+    const own = new Invitations(
+      {} as Members,
+      () => Buffer.alloc(256),
+      port,
+      async (is) => states.push(is),
+    );
+    await own.make();
+    expect(states).toEqual([true]);
+    await own.close();
+    expect(states).toEqual([true, false]);
+  });
+
   it('admits a host that comes again, and no other machine once that host has left', async () => {
     const invitation = await invitations.make();
     for (let twice = 0; twice < 2; twice++) {

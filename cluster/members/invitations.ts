@@ -47,13 +47,23 @@ export class Invitations {
   readonly #members: Members;
   readonly #readKey: () => Uint8Array;
   readonly #port: number;
+  readonly #setFirewall: (isInviting: boolean) => Promise<unknown>;
   readonly #strangers = new Strangers(requestTimeout);
   readonly #open = new Map<string, OpenInvitation>();
   /** The invitation of each connection. */
   readonly #invitationOf = new WeakMap<TLSSocket, OpenInvitation>();
   #server: Promise<Server> | undefined;
+  /** The last change of the firewall. The next one waits for it. */
+  #firewall: Promise<unknown> = Promise.resolve();
 
-  constructor(members: Members, readKey: () => Uint8Array, port = joinPort) {
+  /** @param setFirewall opens or closes the port in the host's firewall. */
+  constructor(
+    members: Members,
+    readKey: () => Uint8Array,
+    port = joinPort,
+    setFirewall: (isInviting: boolean) => Promise<unknown> = async () => {},
+  ) {
+    this.#setFirewall = setFirewall;
     this.#members = members;
     this.#readKey = readKey;
     this.#port = port;
@@ -75,12 +85,21 @@ export class Invitations {
     const invitation = makeInvitation();
     this.#open.set(invitation.identity, invitation);
     setTimeout(() => this.#end(invitation), lifetime).unref();
+    await this.updateFirewall();
     return formInvitation(invitation);
   }
 
+  /** Opens the port in the firewall while there are invitations, and closes it otherwise. */
+  updateFirewall(): Promise<unknown> {
+    const update = (): Promise<unknown> => this.#setFirewall(this.#open.size > 0);
+    this.#firewall = this.#firewall.then(update, update);
+    return this.#firewall;
+  }
+
   /** Revokes all invitations. */
-  close(): void {
+  async close(): Promise<void> {
     for (const invitation of [...this.#open.values()]) this.#end(invitation);
+    await this.#firewall;
   }
 
   #end({ identity }: Invitation): void {
@@ -88,6 +107,7 @@ export class Invitations {
     if (this.#open.size > 0) return;
     void this.#server?.then((server) => server.close());
     this.#server = undefined;
+    void this.updateFirewall();
   }
 
   async #listen(): Promise<Server> {

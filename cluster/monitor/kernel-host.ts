@@ -48,8 +48,11 @@ export const kernelHost: Host = {
 };
 
 async function adopt(record: MembersRecord): Promise<void> {
-  const { setUpCluster } = await import('../control.ts');
+  const { setUpCluster, tryOpenPorts } = await import('../control.ts');
+  // A leaving host still talks to this one. The list comes again after that host has stopped.
+  const leaving = readRecord()?.nodes.flatMap(({ addresses }) => addresses) ?? [];
   await setUpCluster(configurationOf(record, readFileSync(hostFiles.corosyncKey)), formRecord(record));
+  await tryOpenPorts((line) => log('info', line), { leaving });
 }
 
 async function reload(): Promise<void> {

@@ -14,7 +14,9 @@ import { removeSuspendable, resumeIoOf, suspendIoOf } from '../guard/suspendable
 import { serveScripts } from '../ha/script-socket.ts';
 import { followXapi } from '../ha/xapi-health.ts';
 import { hostFiles } from '../host-files.ts';
+import { joinPort } from '../members/invitation.ts';
 import { Invitations } from '../members/invitations.ts';
+import { tryOpenPorts } from '../ports.ts';
 import { KernelPath } from '../reservations/index.ts';
 import { followPool } from './follow-pool.ts';
 import { haHost } from './ha-host.ts';
@@ -30,7 +32,12 @@ const beat = 2_000;
 
 async function main(): Promise<void> {
   const monitor = new Monitor(kernelHost);
-  const invitations = new Invitations(monitor.members, () => readFileSync(hostFiles.corosyncKey));
+  const invitations = new Invitations(
+    monitor.members,
+    () => readFileSync(hostFiles.corosyncKey),
+    joinPort,
+    (isInviting) => tryOpenPorts((line) => log('info', line), { isInviting }),
+  );
   const watchdog = new Watchdog();
   const ha = monitor.addHa(haHost(watchdog));
   const arraySpace = new ArraySpaceMonitor({
@@ -54,6 +61,8 @@ async function main(): Promise<void> {
   });
   const scripts = await serveScripts(ha.scripts);
   const following = [
+    // This also opens the cluster's ports: after an upgrade, and at the boot of a host that saves no rules.
+    invitations.updateFirewall(),
     monitor.followCluster(ending.signal),
     monitor.luns.watch(ending.signal),
     monitor.followMembers(ending.signal),
@@ -81,7 +90,7 @@ async function main(): Promise<void> {
   watchdog.update(ha.lease.state, false);
   scripts.close();
   server.close();
-  await Promise.race([Promise.all(following), sleep(beat)]);
+  await Promise.race([Promise.all([...following, invitations.close()]), sleep(beat)]);
 }
 
 async function answer(

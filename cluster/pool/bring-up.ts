@@ -2,7 +2,7 @@
 import { PluginError } from '../../src/smapi/errors.ts';
 import type { XenApi } from '../../src/xen-api.ts';
 import { stackName } from '../ha/stack.ts';
-import { callHost, type HostCalls } from './host-calls.ts';
+import { callHost, type HostCalls, type Lack } from './host-calls.ts';
 import { makeKey, removeKey } from './key.ts';
 import { claimNodeIds } from './node-ids.ts';
 import { addToPool, type Pool, type PoolHost, readPool } from './pool.ts';
@@ -77,6 +77,24 @@ async function configure(xapi: XenApi, hosts: readonly PoolHost[], note: Note): 
   }
   const running = [...answers].find(([, { runsWithAnother }]) => runsWithAnother);
   if (running !== undefined) await callHost(xapi, running[0], 'reload');
+  noteByHosts(answers, ({ opened }) => (opened === undefined ? [] : [opened]), note);
+  for (const [{ label }, { notOpened }] of answers) {
+    if (notOpened !== undefined) throw new PluginError('HostFailed', `${label}: ${notOpened}`);
+  }
+}
+
+/** Notes each line once, with the hosts that it is about. */
+function noteByHosts<Answer>(
+  answers: ReadonlyMap<PoolHost, Answer>,
+  linesOf: (answer: Answer) => readonly string[],
+  note: Note,
+): void {
+  const hosts = new Map<string, readonly string[]>();
+  for (const [{ label }, answer] of answers) {
+    for (const line of linesOf(answer)) hosts.set(line, [...(hosts.get(line) ?? []), label]);
+  }
+  for (const [line, labels] of hosts)
+    note(`${labels.length === answers.size ? 'all hosts' : labels.join(', ')}: ${line}`);
 }
 
 /** Makes a call on all hosts at once. */
@@ -103,17 +121,12 @@ export function hindranceByHa({ ha }: Pool): string | undefined {
 }
 
 function refuseUnready(looks: ReadonlyMap<PoolHost, HostCalls['look']>, note: Note): void {
-  const lacking = new Map<string, string[]>();
-  const hindered = new Set<string>();
-  for (const [{ label }, { lacks }] of looks) {
-    for (const { about, found, mend, needed } of lacks) {
-      const what = `${needed ? '' : 'warning: '}${about}: ${found}; fix: ${mend}`;
-      lacking.set(what, [...(lacking.get(what) ?? []), label]);
-      if (needed) hindered.add(label);
-    }
-  }
-  for (const [what, labels] of lacking)
-    note(`${labels.length === looks.size ? 'all hosts' : labels.join(', ')}: ${what}`);
+  const describe = ({ about, found, mend, needed }: Lack): string =>
+    `${needed ? '' : 'warning: '}${about}: ${found}; fix: ${mend}`;
+  noteByHosts(looks, ({ lacks }) => lacks.map(describe), note);
+  const hindered = new Set(
+    [...looks].flatMap(([{ label }, { lacks }]) => (lacks.some(({ needed }) => needed) ? [label] : [])),
+  );
   if (hindered.size > 0) {
     throw new PluginError(
       'HostsNotReady',

@@ -22,8 +22,14 @@ export interface HostCalls {
   readonly grow: { readonly refusal?: Pick<SmapiError, 'code' | 'params' | 'message'> };
   /** Whether the host can join. */
   readonly look: { readonly version: string; readonly initiator: string; readonly lacks: readonly Lack[] };
-  /** Writes the configuration from xapi's data. */
-  readonly 'set-up': { readonly digest: string; readonly runsWithAnother: boolean };
+  /** Writes the configuration from xapi's data, and opens the firewall. */
+  readonly 'set-up': {
+    readonly digest: string;
+    readonly runsWithAnother: boolean;
+    /** What the host has opened, or why it could not. Hosts without a firewall answer neither. */
+    readonly opened?: string;
+    readonly notOpened?: string;
+  };
   /** Makes the corosync of every host read its configuration again. */
   readonly reload: Record<string, never>;
   readonly start: { readonly waitsFor?: string };

@@ -37,7 +37,15 @@ async function look(...commands: readonly string[]) {
     .join('\n');
   const { stdout, stderr } = await runProcess(
     'unshare',
-    ['--net', 'sh', '-c', script, 'sh', ...singleProcess('gfs2-sr', 'gfs2-sr', 'preflight', '--json')],
+    [
+      '--mount',
+      '--net',
+      'sh',
+      '-c',
+      script,
+      'sh',
+      ...singleProcess('gfs2-sr', 'gfs2-sr', 'preflight', '--json'),
+    ],
     '',
     {
       PATH: `${join(folder, 'bin')}:${process.env.PATH}`,
@@ -86,7 +94,7 @@ it.each<[string, FakeUnit | undefined, string | undefined]>([
   expect(lack?.mend).toEqual(fix === undefined ? undefined : expect.stringContaining(fix));
 });
 
-it("the firewall of a new XCP-ng keeps the cluster's hosts from each other, until what is said is done", async () => {
+it('a firewall keeps the hosts of a cluster of another tool from each other, until what is said is done', async () => {
   const rules = [
     '-N RH-Firewall-1-INPUT',
     '-A INPUT -j RH-Firewall-1-INPUT',
@@ -97,13 +105,20 @@ it("the firewall of a new XCP-ng keeps the cluster's hosts from each other, unti
     '-A RH-Firewall-1-INPUT -m conntrack --ctstate NEW -m tcp -p tcp --dport 22 -j ACCEPT',
     '-A RH-Firewall-1-INPUT -j REJECT --reject-with icmp-host-prohibited',
   ];
-  const closing = rules.map((rule) => `iptables ${rule}`).join(' && ');
+  const etc = join(folder, 'corosync');
+  mkdirSync(etc);
+  writeFileSync(join(etc, 'authkey'), '');
+  writeFileSync(join(etc, 'corosync.conf'), 'ring0_addr: 192.0.2.1\nring0_addr: 192.0.2.2\n');
+  const closing = [
+    `mount -t overlay -o lowerdir=${folder}:/etc none /etc`,
+    ...rules.map((rule) => `iptables ${rule}`),
+  ].join(' && ');
   const [, closed] = await look(closing);
   expect(closed?.failed.map(({ about }) => about)).toEqual(['port 5405/udp', 'port 21064/sctp']);
   const [, , opened] = await look(closing, closed?.failed.map(({ mend }) => mend).join('\n') ?? '');
   expect(opened?.failed).toEqual([]);
   // Whom such a rule lets in is not known here.
-  const [, , some] = await look(closing, 'iptables -I INPUT -s 192.0.2.0/24 -j ACCEPT');
+  const [, , some] = await look(closing, 'iptables -I INPUT -i eth1 -j ACCEPT');
   expect(some?.failed.map(({ found }) => found)).toEqual([
     expect.stringContaining('cannot be found out'),
     expect.stringContaining('cannot be found out'),
