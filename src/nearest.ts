@@ -4,14 +4,15 @@
 const maxEdits = 2;
 
 /** Finds the known word that is nearest to a typed one; undefined if none is near. */
-export function nearest(typed: string, known: readonly string[]): string | undefined {
+export function nearest(typed: string, known: readonly string[], edits = maxEdits): string | undefined {
   const plain = (word: string): string => word.toLowerCase().replaceAll(/[-_]/g, '');
+  // The length comes first, because the distance to a long text takes seconds.
+  const given = plain(typed);
   const [found] = known
-    .map((word) => ({ word, distance: editDistance(plain(typed), plain(word)) }))
+    .filter((word) => Math.abs(plain(word).length - given.length) <= edits)
+    .map((word) => ({ word, distance: editDistance(given, plain(word)) }))
     .sort((a, b) => a.distance - b.distance);
-  return found !== undefined && found.distance <= Math.min(maxEdits, typed.length / 2)
-    ? found.word
-    : undefined;
+  return found !== undefined && found.distance <= Math.min(edits, typed.length / 2) ? found.word : undefined;
 }
 
 /** The number of letters to add, remove, replace or swap with the next one, to turn one text into another. */

@@ -8,7 +8,7 @@
  */
 export function nameCharacter(text: string, index: number): string {
   const character = String.fromCodePoint(text.codePointAt(index) ?? 0);
-  const position = [...text.slice(0, index)].length + 1;
+  const position = text.slice(0, index).replaceAll(/[\u{10000}-\u{10ffff}]/gu, '.').length + 1;
   return `${describeCharacter(character)} at position ${position}`;
 }
 
@@ -29,18 +29,25 @@ const wide: readonly (readonly [encoding: string, isIt: (first: number, second: 
   ['utf-16be', (first, second) => (first === 0xfe && second === 0xff) || (first === 0 && second !== 0)],
 ];
 
+function encodingOf([first = 1, second = 1]: Uint8Array): string {
+  return wide.find(([, isIt]) => isIt(first, second))?.[0] ?? 'utf-8';
+}
+
+/** Decodes as {@link decodeText}, but invalid bytes become U+FFFD. For files whose comments may be in any encoding. */
+export function decodeLeniently(bytes: Uint8Array): string {
+  return new TextDecoder(encodingOf(bytes)).decode(bytes);
+}
+
 /**
  * Decodes a text file of a person, in UTF-8 or UTF-16, without its byte order mark.
  *
  * @throws Error with the line, for any other encoding.
  */
 export function decodeText(bytes: Uint8Array): string {
-  const [first = 1, second = 1] = bytes;
-  const [encoding = 'utf-8'] = wide.find(([, isIt]) => isIt(first, second)) ?? [];
   try {
-    return new TextDecoder(encoding, { fatal: true }).decode(bytes);
+    return new TextDecoder(encodingOf(bytes), { fatal: true }).decode(bytes);
   } catch (error) {
-    const line = new TextDecoder().decode(bytes).split('\ufffd', 1)[0]?.split('\n').length;
+    const line = decodeLeniently(bytes).split('\ufffd', 1)[0]?.split('\n').length;
     throw new Error(`The text is not in UTF-8: see line ${line}. Save it as UTF-8.`, { cause: error });
   }
 }

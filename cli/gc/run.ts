@@ -1,5 +1,5 @@
 import { isOutdated } from '../../volume/catalog/errors.ts';
-import { readSettings } from '../../volume/config/settings.ts';
+import { describeMistake, readSettings } from '../../volume/config/settings.ts';
 import { type Collected, collect } from '../../volume/gc/collect.ts';
 import { backgroundTasks } from '../../volume/tasks/background.ts';
 import { readBackgroundArguments, workFor } from '../sr/background.ts';
@@ -8,7 +8,7 @@ import type { Terminal } from '../text/terminal.ts';
 /** `gfs2-sr gc run` */
 export async function run(args: readonly string[], terminal: Terminal): Promise<void> {
   const given = readBackgroundArguments(args);
-  const rate = given.rate ?? usualRate();
+  const rate = given.rate ?? usualRate(terminal);
   await workFor(
     given,
     {
@@ -24,8 +24,9 @@ export async function run(args: readonly string[], terminal: Terminal): Promise<
   );
 }
 
-function usualRate(): number | undefined {
-  const { collectionRate } = readSettings();
+function usualRate({ note }: Terminal): number | undefined {
+  const { collectionRate, mistakes } = readSettings();
+  for (const mistake of mistakes) note(describeMistake(mistake));
   return collectionRate === undefined ? undefined : collectionRate * 1_048_576;
 }
 

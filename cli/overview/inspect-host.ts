@@ -1,5 +1,6 @@
 /** Inspects the whole host. */
 import { type AttachedSr, imagesAreLocal } from '../../volume/attached/attached.ts';
+import { describeMistake, readSettings } from '../../volume/config/settings.ts';
 import { describeOtherLostDisks } from '../../volume/health/running-disks.ts';
 import { findTimer, type Timer } from '../gc/timer.ts';
 import { byUrgency, type Problem } from '../problems/index.ts';
@@ -39,6 +40,9 @@ export async function inspectHost(timeout: number): Promise<Overview> {
     ...states.flatMap((state) => state.problems),
     ...clusterProblems(cluster),
     ...timerProblems(timer, srs.length > 0),
+    ...readSettings().mistakes.map(
+      (mistake) => ({ kind: 'settings', sentence: describeMistake(mistake) }) as const,
+    ),
   ]);
   return { srs, states, cluster, timer, problems };
 }

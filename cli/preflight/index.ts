@@ -5,6 +5,7 @@ import { firewallChecks } from './firewall.ts';
 import { installationChecks } from './installation.ts';
 import { kernelChecks } from './kernel.ts';
 import { machineChecks } from './machine.ts';
+import { settingsCheck } from './settings.ts';
 import { storageChecks } from './storage.ts';
 
 /** `gfs2-sr preflight`: checks whether this host can use shared SRs. Changes nothing. */
@@ -36,6 +37,7 @@ function checkHost(): Promise<readonly Finding[]> {
     ...storageChecks,
     ...firewallChecks,
     ...installationChecks,
+    settingsCheck,
   ]);
 }
 

@@ -24,6 +24,8 @@ export const kinds = [
   'paths',
   /** Garbage is not collected, or not fast enough. */
   'garbage',
+  /** A part of the settings file has no effect. */
+  'settings',
 ] as const;
 
 /** A problem. */

@@ -9,7 +9,7 @@ import { deviceConfigHelp } from '../../volume/config/device-config-help.ts';
 import { startFakeSystemd } from '../support/fake-systemd.ts';
 import { volumePlugin as installedPlugin, singleProcess } from '../support/installation.ts';
 import { hasBlktap } from '../support/vhd.ts';
-import { type CallFailed, readAnswer, runProcess } from '../support/xapi.ts';
+import { readAnswer, runProcess } from '../support/xapi.ts';
 
 let folder: string;
 
@@ -86,15 +86,11 @@ describe('Plugin.query', () => {
     expect(features.includes('VDI_RESIZE_ONLINE')).toBe(isOffered);
   });
 
-  it('asks for no cluster stack where the settings say so, and refuses settings it cannot read', async () => {
+  it('asks for no cluster stack where the settings say so, also beside a bad line', async () => {
     const settings = '# no clustering in this toolstack\n\nrequired_cluster_stack = none # really\n';
     expect((await call('Plugin.query', withSettings(settings))).required_cluster_stack).toEqual([]);
-    const wrong = await call('Plugin.query', withSettings('\nrequired_cluster_stack=pacemaker\n')).catch(
-      (error: CallFailed) => error,
-    );
-    expect(wrong).toMatchObject({
-      params: ['InvalidSettings', expect.stringMatching(/other-settings, line 2, .*corosync, or none/)],
-    });
+    const wrong = withSettings('collection_rate = fast\nrequired_cluster_stack = none\n');
+    expect((await call('Plugin.query', wrong)).required_cluster_stack).toEqual([]);
   });
 });
 

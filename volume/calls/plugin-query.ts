@@ -1,8 +1,9 @@
 import { formatDriver, imageFormats } from '../../formats/index.ts';
 import packageJson from '../../package.json' with { type: 'json' };
+import { log } from '../../src/posix/log.ts';
 import type { Handler } from '../../src/smapi/interface.ts';
 import { deviceConfigHelp } from '../config/device-config-help.ts';
-import { readSettings } from '../config/settings.ts';
+import { describeMistake, readSettings } from '../config/settings.ts';
 import { canResizeOnline } from '../xapi/resize-online.ts';
 
 /**
@@ -36,11 +37,7 @@ const features = [
   'THIN_PROVISIONING',
 ];
 
-/**
- * `Plugin.query`: describes this plugin and the features of this installation.
- *
- * @throws PluginError `InvalidSettings`.
- */
+/** `Plugin.query`: describes this plugin and the features of this installation. */
 export const query: Handler<'Plugin.query'> = async () => ({
   plugin: 'gfs2',
   name: 'gfs2 on iSCSI',
@@ -51,8 +48,14 @@ export const query: Handler<'Plugin.query'> = async () => ({
   required_api_version: '5.0',
   features: (await canResizeOnline()) ? [...features, 'VDI_RESIZE_ONLINE'] : features,
   configuration: deviceConfigHelp,
-  required_cluster_stack: readSettings().requiredClusterStack,
+  required_cluster_stack: requiredClusterStack(),
   supported_image_formats: imageFormats.filter(
     (format) => formatDriver(format).findMissingTool() === undefined,
   ),
 });
+
+function requiredClusterStack(): readonly string[] {
+  const settings = readSettings();
+  for (const mistake of settings.mistakes) log('warning', describeMistake(mistake));
+  return settings.requiredClusterStack;
+}
