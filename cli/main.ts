@@ -1,5 +1,6 @@
 /** The command line `gfs2-sr`: `node <bundle> gfs2-sr [command] [argument...]`. */
 
+import { existsSync } from 'node:fs';
 import { isMainThread } from 'node:worker_threads';
 import packageJson from '../package.json' with { type: 'json' };
 import { carriedPackages } from '../src/commands/find-command.ts';
@@ -14,13 +15,14 @@ import { Output } from './command/output.ts';
 import { openTerminal } from './command/terminal.ts';
 import { readTypedWords } from './command/typed-words.ts';
 import { commands, generalOptions, overview } from './commands.ts';
+import { isSrName } from './sr/find.ts';
 import type { Terminal } from './text/terminal.ts';
 
 /** Returns the exit code: 0, 1 if the command failed, or 2 for an invalid command line. */
 async function main(given: readonly string[], terminal: Terminal): Promise<number> {
   let words: readonly string[];
   try {
-    words = readTypedWords(given);
+    words = readTypedWords(given, (name) => isSrName(name) || existsSync(name));
   } catch (error) {
     terminal.note(`gfs2-sr: ${(error as Error).message}`);
     return 2;

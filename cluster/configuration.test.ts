@@ -54,7 +54,6 @@ describe('the configuration of a cluster', () => {
   it.each([
     ['no JSON', `{"key": "${secret}`, /is no JSON/],
     ['a comma too many', `{"key": "${secret}",\n}`, /no comma may stand before "}" \(line 1, column \d+\)/],
-    ['a key that is there twice', `{"name": "a", "name": "b"}`, /the key "name" is there twice/],
     ['a list', [], /must be a JSON object/],
     ['a key that means nothing', { ...good, tokn: 5 }, /"tokn"; write token/],
     ['a key in capitals', { ...good, nodes: [{ ID: 1 }] }, /a node has the unknown key "ID"; write id/],

@@ -65,12 +65,16 @@ const maxArguments = 4000;
  * `{name, token?, key, nodes: [{id, name, addresses}], fencing?: [{name, agent, options?, unfence?,
  * connections: [{node, options?}]}]}`, the key in base64, the token in milliseconds.
  *
+ * @param warn gets a sentence for each repeated key.
  * @throws PluginError `InvalidCluster` with the fix. No message has the key or an agent's options.
  */
-export function parseClusterConfiguration(json: string): ClusterConfiguration {
+export function parseClusterConfiguration(
+  json: string,
+  warn?: (sentence: string) => void,
+): ClusterConfiguration {
   let parsed: unknown;
   try {
-    parsed = parseTypedJson(json);
+    parsed = parseTypedJson(json, warn);
   } catch (error) {
     throw invalid(`what was given is no JSON: ${(error as Error).message}`);
   }

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { scsiIdentity } from '../scsi/udev-id.ts';
 import { Random } from '../test/support/random.ts';
-import { parseScsiId } from './scsi-id.ts';
+import { findScsiIdMistake, meansScsiId, parseScsiId } from './scsi-id.ts';
 
 const digits = '600a098038303053453f463045727a31';
 
@@ -43,19 +43,31 @@ describe('a SCSI id', () => {
   });
 
   it.each([
-    [`36O${digits.slice(2)}`, '"O" at position 3'],
     [`naa.${digits.slice(1)}g`, '"g" at position 36'],
     [`“3${digits}”`, '"“" (U+201C) at position 1'],
     [`3${digits},3${digits}`, '"," at position 34'],
-    [`3${digits}\u200b`, 'an invisible character (U+200B) at position 34'],
     [`/dev/disk/by-id/scsi-3${digits}-part1`, 'partition'],
     ['/dev/sdb', 'a device name'],
     ['mpatha', 'a device name'],
     ['/dev/mapper/san-1', 'a device name'],
-    ['1', 'only a number'],
     ['LUN 20', 'only a number'],
   ])('is refused for a cause: %j', (text, cause) => {
     expect(() => parseScsiId(text)).toThrow(cause);
+  });
+
+  it.each([
+    [`36O${digits.slice(2)}`, '"O" at position 3'],
+    [`3${digits}\u200b`, 'an invisible character (U+200B) at position 34'],
+    ['SLIO-ORG_disk-part1', 'partition'],
+    ['1', 'only a number'],
+  ])('is taken if a LUN can have it, and its likely mistake is known: %j', (text, cause) => {
+    expect(parseScsiId(text)).toBe(text);
+    expect(findScsiIdMistake(text)).toContain(cause);
+  });
+
+  it.each([`3${digits.toUpperCase()}`, '20025385b-91b14d3e'])('means the LUN that reports it: %s', (id) => {
+    expect(meansScsiId(parseScsiId(id), id)).toBe(true);
+    expect(meansScsiId(parseScsiId(id), `${id.slice(0, -1)}0`)).toBe(false);
   });
 
   it('comes back unchanged as the probe forms it of any VPD page', () => {

@@ -2,6 +2,9 @@
 import { PluginError } from './smapi/errors.ts';
 import { nameCharacter } from './typed-text.ts';
 
+/** An id has less than 300 characters. The rest is for prefixes and blanks. */
+const maxLength = 1024;
+
 /** Prefixes of an id in names of udev and device-mapper. */
 const places =
   /^(?:(?:E: )?(?:ID|DM|SCSI)_[A-Z_]+=|[Ss][Cc][Ss][Ii][ _-]?[Ii][Dd] ?[:=] ?|\/dev\/disk\/by-id\/|\/dev\/mapper\/)?(?:scsi-|(?:dm-uuid-)?mpath-|dm-name-)?/;
@@ -19,30 +22,53 @@ const kinds: readonly (readonly [prefix: RegExp, digit: string])[] = [
  * in /dev/disk/by-id.
  *
  * @param what names the id in the message.
- * @returns the id in the form of udev. An id in that form stays unchanged.
- * @throws PluginError `InvalidScsiId` with the cause and the wrong character.
+ * @returns the id in the form of udev. Compare it with the id of a LUN by {@link meansScsiId}.
+ * @throws PluginError `InvalidScsiId` with the cause and the wrong character. Never for an id that a LUN can have.
  */
 export function parseScsiId(text: string, what = 'The SCSI id'): string {
+  if (text.length > maxLength) throw invalid(what, `it has more than ${maxLength} characters`);
+  const read = readId(text);
+  if ('id' in read) return read.id;
+  const literal = text.trim().replaceAll(/\s+/g, '_');
+  if (canBeReported(literal)) return literal;
+  throw invalid(what, `it ${read.mistake}`);
+}
+
+/** Whether a LUN can have exactly this id. Arrays may report any text, also in place of hexadecimal digits. */
+export function canBeReported(id: string): boolean {
+  return /^[0-3S][\w#+\-.:=@\\\u0080-\u{10ffff}]*$/u.test(id);
+}
+
+/** Whether a result of {@link parseScsiId} means the id that a LUN reports, which may have capitals or dashes. */
+export function meansScsiId(parsed: string, reported: string | undefined): boolean {
+  if (reported === undefined) return false;
+  const read = readId(reported);
+  return parsed === reported || ('id' in read && parsed === read.id);
+}
+
+/** Describes the likely mistake in an id that no LUN has, such as `has "O" at position 3`. */
+export function findScsiIdMistake(id: string): string | undefined {
+  const read = readId(id);
+  return 'mistake' in read ? read.mistake : undefined;
+}
+
+function readId(text: string): { readonly id: string } | { readonly mistake: string } {
   const given = text.trim();
   const name = given.replace(places, '');
-  if (name === '') throw invalid(what, 'it is empty');
-  if (/-part\d+$/.test(name)) throw invalid(what, 'it names a partition; leave out "-part" and its number');
+  if (name === '') return { mistake: 'is empty' };
+  if (/-part\d+$/.test(name)) return { mistake: 'names a partition; leave out "-part" and its number' };
   const isAlias = given.startsWith('/dev/') && !/^(?:[0-3S]|wwn-)/.test(name);
   if (isAlias || /^(?:sd[a-z]{1,3}|dm-\d+|mpath[a-z]+)$/.test(name)) {
-    throw invalid(
-      what,
-      'it is a device name, which can mean another LUN on each host; see ls -l /dev/disk/by-id',
-    );
+    return {
+      mistake: 'is a device name, which can mean another LUN on each host; see ls -l /dev/disk/by-id',
+    };
   }
-  if (/^(?:lun[\s:=-]*)?\d{1,3}$/i.test(name))
-    throw invalid(what, 'it is only a number, such as that of a LUN');
+  if (/^(?:lun[\s:=-]*)?\d{1,3}$/i.test(name)) return { mistake: 'is only a number, such as that of a LUN' };
   const { id, allowed, rest } = toUdevId(name);
   const wrong = [...id].find((character) => !allowed.test(character));
-  if (wrong !== undefined) {
-    const index = text.toLowerCase().indexOf(wrong.toLowerCase(), text.lastIndexOf(rest));
-    throw invalid(what, `it has ${nameCharacter(text, index)}`);
-  }
-  return id;
+  if (wrong === undefined) return { id };
+  const index = text.toLowerCase().indexOf(wrong.toLowerCase(), text.lastIndexOf(rest));
+  return { mistake: `has ${nameCharacter(text, index)}` };
 }
 
 /** An id in the form of udev, its allowed characters, and the part of the name that it comes from. */

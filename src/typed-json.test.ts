@@ -21,7 +21,6 @@ describe('JSON that people write', () => {
     ['{"a": "C:\\dir"}', 'a "\\" in a text must be written twice (line 1, column 10)'],
     ['{"a": {"b": 1}', 'this "{" is not closed (line 1, column 1)'],
     ['{"a": 1} {"a": 2}', '"{" stands where the end must be (line 1, column 10)'],
-    ['{"a": 1, "b": {}, "a": 2}', 'the key "a" is there twice (line 1, column 19)'],
     [' \n', 'it is empty'],
     ['['.repeat(100_000), 'brackets are open'],
   ])('says where a mistake is, and the cause: %j', (json, message) => {
@@ -58,8 +57,8 @@ describe('JSON that people write', () => {
     const readBy = (parse: (json: string) => unknown, json: string): unknown => {
       try {
         return { value: parse(json) };
-      } catch (error) {
-        return String(error).includes('is there twice') ? 'ambiguous' : 'refused';
+      } catch {
+        return 'refused';
       }
     };
     for (let round = 0; round < 3000; round += 1) {
@@ -70,7 +69,13 @@ describe('JSON that people write', () => {
           ? good
           : good.slice(0, at) + random.pick(parts) + good.slice(at + random.below(2));
       const read = readBy(parseTypedJson, json);
-      if (read !== 'ambiguous') expect(read, json).toEqual(readBy(JSON.parse, json));
+      expect(read, json).toEqual(readBy(JSON.parse, json));
     }
   });
+});
+
+it('takes the last value of a repeated key, and warns', () => {
+  const warnings: string[] = [];
+  expect(parseTypedJson('{"a": 1, "a": 2}', (warning) => warnings.push(warning))).toEqual({ a: 2 });
+  expect(warnings).toEqual(['the key "a" is there twice, and this one counts (line 1, column 10)']);
 });

@@ -1,13 +1,15 @@
 /**
- * Parses JSON that people write. JSON.parse uses the last of two equal keys, and its messages quote the text,
- * which may contain secrets. This parser names the place and the usual cause of a mistake instead.
+ * Parses JSON that people write. The messages of JSON.parse quote the text, which may contain secrets.
+ * This parser names the place and the usual cause of a mistake instead.
  */
 import { describeCharacter } from './typed-text.ts';
 
 /** The maximum depth. Configurations need less, and the stack allows more. */
 const maxDepth = 64;
+/** Each warning has to count the lines before it. */
+const maxWarnings = 10;
 
-const text = /"(?:[^"\\\p{Cc}]|\\(?:["\\/bfnrt]|u[\dA-Fa-f]{4}))*/uy;
+const text = /"(?:[^"\\\p{Cc}]|[\u007f-\u009f]|\\(?:["\\/bfnrt]|u[\dA-Fa-f]{4}))*/uy;
 const number = /-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?(?![\w.])/y;
 const word = /[\p{L}_$][\p{L}\p{N}_$]*/uy;
 const typographicQuote = /[\u2018-\u201f\u00ab\u00bb\u2039\u203a\u301d-\u301f\uff02]/;
@@ -15,15 +17,18 @@ const typographicQuote = /[\u2018-\u201f\u00ab\u00bb\u2039\u203a\u301d-\u301f\uf
 /**
  * Parses one JSON document.
  *
+ * @param warn gets a sentence for each repeated key. Its last value counts, as with JSON.parse.
  * @throws SyntaxError with the cause, its line and its column. The message can contain keys and single
  * characters, but no value.
  */
-export function parseTypedJson(json: string): unknown {
-  return new Reader(json).readDocument();
+export function parseTypedJson(json: string, warn: (sentence: string) => void = () => {}): unknown {
+  return new Reader(json, warn).readDocument();
 }
 
 class Reader {
   readonly #json: string;
+  readonly #warn: (sentence: string) => void;
+  #warnings = 0;
   #at = 0;
   /**
    * The start of the last text. If it contains a typographic quote, the text was often meant to end there.
@@ -32,7 +37,8 @@ class Reader {
   /** The positions of all open brackets. */
   readonly #open: number[] = [];
 
-  constructor(json: string) {
+  constructor(json: string, warn: (sentence: string) => void) {
+    this.#warn = warn;
     this.#json = json;
   }
 
@@ -80,7 +86,11 @@ class Reader {
       if (this.#peek() !== '"') throw this.#unexpected('a key in double quotes');
       const start = this.#at;
       const key = this.#readText();
-      if (members.has(key)) throw this.#fail(`the key ${JSON.stringify(key)} is there twice`, start);
+      if (members.has(key) && this.#warnings++ < maxWarnings) {
+        this.#warn(
+          this.#fail(`the key ${JSON.stringify(key)} is there twice, and this one counts`, start).message,
+        );
+      }
       if (this.#peek() !== ':') throw this.#unexpected('":" and a value');
       this.#at += 1;
       members.set(key, this.#readValue());

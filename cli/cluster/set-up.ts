@@ -8,7 +8,9 @@ export async function setUp(args: readonly string[], { print, note, readInput }:
   const input = await readInput();
   if (input.trim() === '') throw new UsageError('there is no configuration on standard input');
   const { setUpCluster } = await import('../../cluster/control.ts');
-  const { node, written, restartNeeded, unfenced } = await setUpCluster(parseClusterConfiguration(input));
+  const { node, written, restartNeeded, unfenced } = await setUpCluster(
+    parseClusterConfiguration(input, note),
+  );
   for (const path of written) note(`wrote ${path}`);
   if (unfenced.length > 0) {
     note(`no fencing device fences ${unfenced.join(', ')}: no SR can be attached until one does`);

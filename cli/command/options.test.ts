@@ -3,7 +3,7 @@ import { readOptions } from './options.ts';
 
 const read = (line: string) => readOptions(line.split(' '), ['name', 'rate'], ['json', 'yes']);
 
-test.each(['SR --name host1 --json', '--json --name=host1 SR', '--name host1 SR --json --json'])(
+test.each(['SR --name host1 --json', '--json --name=host1 SR', '--name other --name host1 SR --json --json'])(
   'options stand anywhere: %s',
   (line) => {
     const { values, flags, words } = read(line);
@@ -16,7 +16,6 @@ test.each(['SR --name host1 --json', '--json --name=host1 SR', '--name host1 SR 
 );
 
 test.each([
-  ['--name a --name b', '--name is given twice'],
   ['--nme host1', "Unknown option '--nme'"],
   ['SR --name', "Option '--name <value>' argument missing"],
   ['--rate -1', /^Option '--rate' argument is ambiguous$/],

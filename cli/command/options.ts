@@ -11,11 +11,12 @@ export interface Options<Name extends string, Flag extends string> {
 }
 
 /**
- * Reads options that may stand between other words, as `--name VALUE` or `--name=VALUE`.
+ * Reads options that may stand between other words, as `--name VALUE` or `--name=VALUE`. The last value of an
+ * option counts.
  *
  * @param names the options with a value, without their dashes.
  * @param flags those without one.
- * @throws UsageError for an option that is unknown, or given twice with a value.
+ * @throws UsageError for an option that is unknown.
  */
 export function readOptions<Name extends string, Flag extends string = never>(
   args: readonly string[],
@@ -23,14 +24,13 @@ export function readOptions<Name extends string, Flag extends string = never>(
   flags: readonly Flag[] = [],
 ): Options<Name, Flag> {
   const options = Object.fromEntries([
-    ...names.map((name) => [name, { type: 'string', multiple: true }] as const),
+    ...names.map((name) => [name, { type: 'string' }] as const),
     ...flags.map((flag) => [flag, { type: 'boolean' }] as const),
   ]);
   const { values, positionals } = parse(args, options);
   const given = names.flatMap((name) => {
-    const [value, ...others] = (values[name] as readonly string[] | undefined) ?? [];
-    if (others.length > 0) throw new UsageError(`--${name} is given twice`);
-    return value === undefined ? [] : [[name, value] as const];
+    const value = values[name];
+    return typeof value === 'string' ? [[name, value] as const] : [];
   });
   return {
     values: Object.fromEntries(given) as Partial<Record<Name, string>>,
@@ -41,9 +41,7 @@ export function readOptions<Name extends string, Flag extends string = never>(
 
 function parse(
   args: readonly string[],
-  options: Readonly<
-    Record<string, { readonly type: 'string'; readonly multiple: true } | { readonly type: 'boolean' }>
-  >,
+  options: Readonly<Record<string, { readonly type: 'string' | 'boolean' }>>,
 ) {
   try {
     return parseArgs({ args: [...args], options, allowPositionals: true });

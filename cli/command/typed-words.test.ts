@@ -13,3 +13,8 @@ test.each([
 ])('the option %s is refused', (word, message) => {
   expect(() => readTypedWords(['sr', word])).toThrow(message);
 });
+
+test('the exact name of something stays as it is', () => {
+  const names = ['–backup', 'web\u00a0'];
+  expect(readTypedWords(names, (name) => names.includes(name))).toEqual(names);
+});

@@ -1,3 +1,4 @@
+import { findScsiIdMistake, meansScsiId } from '../../src/scsi-id.ts';
 import type { ProbeResult } from '../../src/smapi/interface.ts';
 
 /**
@@ -7,13 +8,15 @@ import type { ProbeResult } from '../../src/smapi/interface.ts';
  */
 export function findLun(rows: readonly ProbeResult[], lun: number | string): ProbeResult {
   const found = rows.find(({ configuration, extra_info }) =>
-    typeof lun === 'number' ? extra_info.LUN === String(lun) : configuration.ScsiId === lun,
+    typeof lun === 'number' ? extra_info.LUN === String(lun) : meansScsiId(lun, configuration.ScsiId),
   );
   if (found !== undefined) return found;
   const there = rows.map(({ configuration, extra_info }) =>
     typeof lun === 'number' ? extra_info.LUN : configuration.ScsiId,
   );
-  throw new Error(`the target shows no LUN ${lun} to this machine; it shows ${there.join(', ')}`);
+  const mistake = typeof lun === 'number' ? undefined : findScsiIdMistake(lun);
+  const remark = mistake === undefined ? '' : ` (that ${mistake})`;
+  throw new Error(`the target shows no LUN ${lun} to this machine${remark}; it shows ${there.join(', ')}`);
 }
 
 /** The only LUN, or the only one that is free for an SR; undefined where a person has to choose. */

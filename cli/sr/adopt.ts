@@ -1,4 +1,4 @@
-import { checkTypedConfig } from '../../volume/config/typed-config.ts';
+import { checkTypedConfig, correctKeys } from '../../volume/config/typed-config.ts';
 import type { Configuration, OwnedSr } from '../../volume/providers/driver/index.ts';
 import { loadProvider } from '../../volume/providers/index.ts';
 import { readFlags, UsageError } from '../command/index.ts';
@@ -14,12 +14,12 @@ export async function adopt(args: readonly string[], { print, readInput }: Termi
     args.filter((word) => word.startsWith('-')),
     ['--yes'],
   );
-  const open = readPairs(args.filter((word) => !word.startsWith('-')));
+  const open = correctKeys(readPairs(args.filter((word) => !word.startsWith('-'))));
   if (secrets.some((key) => key in open)) {
     throw new UsageError('a password must come on standard input, where no other process sees it');
   }
   const secret = 'chapuser' in open ? readPairs((await readInput()).split(/\r?\n/).filter(Boolean)) : {};
-  const configuration = { ...open, ...secret };
+  const configuration = correctKeys({ ...open, ...secret });
   const provider = await loadProvider(checkTypedConfig(configuration).provider);
   if (provider.findOwner === undefined || provider.adopt === undefined) {
     throw new UsageError('only an SR on a LUN belongs to a cluster');
@@ -45,7 +45,6 @@ function readPairs(words: readonly string[]): Configuration {
     const [, key, value] = /^(?:device-config:)?([\w-]+)=(.*)$/s.exec(word) ?? [];
     // The message does not repeat the word, because it may be a secret.
     if (key === undefined || value === undefined) throw new UsageError('each word must be KEY=VALUE');
-    if (pairs.has(key)) throw new UsageError(`${key} is given twice`);
     pairs.set(key, value);
   }
   return Object.fromEntries(pairs);

@@ -5,7 +5,7 @@ import { type Progress, runAsTask } from '../../volume/tasks/run.ts';
 import { UsageError } from '../command/index.ts';
 import { readOptions } from '../command/options.ts';
 import type { Terminal } from '../text/terminal.ts';
-import { findSr } from './find.ts';
+import { findSr, isSrName } from './find.ts';
 
 /** The arguments `(SR | --all) [--rate MIB_A_SECOND]`. */
 export interface BackgroundArguments {
@@ -17,7 +17,11 @@ export interface BackgroundArguments {
 
 /** @throws UsageError; and the errors of {@link findSr}. */
 export function readBackgroundArguments(args: readonly string[]): BackgroundArguments {
-  const { values, flags, words } = readOptions(args, ['rate'], ['all']);
+  // The name of an SR may begin with a dash.
+  const name = args.find((word) => /^-(?!-(?:all|rate)$)/.test(word) && isSrName(word));
+  const ordered =
+    name === undefined || args.includes('--') ? args : [...args.filter((word) => word !== name), '--', name];
+  const { values, flags, words } = readOptions(ordered, ['rate'], ['all']);
   const isForAll = flags.has('all');
   const [named, ...others] = words;
   if (others.length > 0 || isForAll !== (named === undefined)) {

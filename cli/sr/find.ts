@@ -25,3 +25,8 @@ export function findSr(named: string): AttachedSr {
   const meant = [found, ...others].map(({ uuid }) => uuid).join(', ');
   throw new Error(`${JSON.stringify(named)} can be any of these SRs, so name one by its uuid: ${meant}`);
 }
+
+/** Whether an attached SR has exactly this name. */
+export function isSrName(word: string): boolean {
+  return attachedSrs().some(({ name }) => name === word);
+}

@@ -1,6 +1,6 @@
 import { readFileSync, statSync } from 'node:fs';
 import { PluginError } from '../../src/smapi/errors.ts';
-import { decodeText } from '../../src/typed-text.ts';
+import { decodeLeniently } from '../../src/typed-text.ts';
 
 /** The name and password of this host on a server. */
 export interface Credentials {
@@ -23,16 +23,16 @@ export function readCredentials(file: string): Credentials {
   let text: string;
   try {
     if ((statSync(file).mode & 0o077) !== 0) throw fail('can be read by others than root');
-    text = decodeText(readFileSync(file));
+    text = decodeLeniently(readFileSync(file));
   } catch (error) {
     if (error instanceof PluginError) throw error;
-    const { code } = error as NodeJS.ErrnoException;
-    throw fail(code === undefined ? 'is not in UTF-8' : `cannot be read (${code})`);
+    throw fail(`cannot be read (${(error as NodeJS.ErrnoException).code})`);
   }
+  // The first line of a key counts. Other lines may be in any encoding.
   const [user, secret] = ['username', 'password'].map((key) => {
-    const [found, ...others] = text.matchAll(new RegExp(`^${key}=(.+)$`, 'gm'));
-    if (others.length > 0) throw fail(`has ${key} twice`);
-    return found?.[1];
+    const value = new RegExp(`^${key}=(.+)$`, 'm').exec(text)?.[1];
+    if (value?.includes('\ufffd')) throw fail(`has a ${key} that is not in UTF-8`);
+    return value;
   });
   if (user === undefined || secret === undefined) throw fail('lacks one of the two');
   return { user, secret };

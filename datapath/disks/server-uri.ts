@@ -34,10 +34,8 @@ export function parseServerUri(uri: string, example: string): ServerUri {
   if (given?.toLowerCase() !== scheme || server === undefined || path === undefined) {
     throw bad('does not name a server and a disk there');
   }
-  const words = [...new URLSearchParams(query)];
-  const twice = words.find(([key], index) => words.findIndex(([other]) => other === key) < index);
-  if (twice !== undefined) throw bad(`has "${twice[0]}" twice in its query`);
-  const { sharable = 'false', credentials, ...others } = Object.fromEntries(words);
+  // The last value of a key counts, so a caller can append to a URI.
+  const { sharable = 'false', credentials, ...others } = Object.fromEntries(new URLSearchParams(query));
   const [unknown] = Object.keys(others);
   if (unknown !== undefined) throw bad(`has "${unknown}" in its query, which is unknown`);
   if (sharable !== 'true' && sharable !== 'false')

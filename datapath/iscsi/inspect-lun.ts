@@ -8,6 +8,7 @@ import {
 } from 'node-iscsi-initiator';
 import { connectionError } from '../../src/iscsi/connection-error.ts';
 import { readInitiatorName } from '../../src/iscsi/initiator-name.ts';
+import { findTargetNameMistake } from '../../src/iscsi/target-name.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
 import { messageOf } from '../../src/text/error-message.ts';
 import type { Credentials } from '../disks/credentials.ts';
@@ -72,7 +73,9 @@ async function withSession<T>(
     if (error instanceof PluginError) throw error;
     if (error instanceof IscsiError && error.kind === 'no-such-target')
       await reportSimilarTarget(address, options);
-    throw toFailure(error, formatLun(address), options.initiatorName);
+    const mistake = findTargetNameMistake(target);
+    const name = formatLun(address) + (mistake === undefined ? '' : `, whose target ${mistake},`);
+    throw toFailure(error, name, options.initiatorName);
   }
 }
 

@@ -9,13 +9,16 @@ describe('parseIscsiUri', () => {
       'ISCSI://192.0.2.10:3260,1/iqn.2026-11.org.example:a/LUN%2012',
       'iscsi://192.0.2.10:3260/iqn.2026-11.org.example:a/12',
     ],
+    ['iscsi://eui.example.com/iqn.x:%7Ba%25*/1', 'iscsi://eui.example.com:3260/iqn.x:{a%*/1'],
     ['iscsi://[fe80::1%25eth1]/iqn.x/16383?sharable=false', 'iscsi://[fe80::1%eth1]:3260/iqn.x/16383'],
   ])('reads %s as %s', (uri, name) => {
     expect(formatLun(parseIscsiUri(uri))).toBe(name);
   });
 
   it('reads whether the disk is sharable, and the file with the CHAP secret', () => {
-    expect(parseIscsiUri('iscsi://array/iqn.x/1?sharable=true&credentials=/etc/a%20b')).toMatchObject({
+    expect(
+      parseIscsiUri('iscsi://array/iqn.x/1?sharable=false&sharable=true&credentials=/etc/a%20b'),
+    ).toMatchObject({
       sharable: true,
       credentials: '/etc/a b',
     });
@@ -26,10 +29,8 @@ describe('parseIscsiUri', () => {
     ['iscsi://array/iqn.x', 'does not end in a target and the number of a LUN'],
     ['iscsi://array/iqn.x/x', 'does not end in a target and the number of a LUN'],
     ['iscsi://array/iqn.x/16384', 'does not end in a target and the number of a LUN, 16383 at most'],
-    ['iscsi://array/iqn.x%20y/1', 'a space at position 6'],
     ['iscsi://array:0/iqn.x/1', 'its port is not a number'],
     ['iscsi://array/iqn.x/1?chap=a', 'has "chap" in its query'],
-    ['iscsi://array/iqn.x/1?sharable=true&sharable=false', 'has "sharable" twice'],
     ['iscsi://array/iqn.x/1?sharable=yes', 'neither true nor false'],
     ['iscsi://array/iqn.x/1?credentials=a', 'not absolute'],
     ['iscsi://array/iqn%zz/1', 'has a "%"'],

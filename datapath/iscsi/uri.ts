@@ -1,6 +1,5 @@
 import { highestLun, parseLun } from '../../src/iscsi/lun-number.ts';
 import { formatPortal, type Portal, parsePortal } from '../../src/iscsi/portal.ts';
-import { parseTargetName } from '../../src/iscsi/target-name.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
 import { parseServerUri } from '../disks/server-uri.ts';
 
@@ -19,7 +18,7 @@ const example = 'iscsi://192.0.2.10:3260/iqn.2026-11.org.example:array/1';
 /**
  * Reads `iscsi://<portal>[:port]/<target>/<LUN>[?credentials=<path>][&sharable=true]`.
  *
- * @throws PluginError `BadUri`, `InvalidPortal`, `InvalidTarget`.
+ * @throws PluginError `BadUri`, `InvalidPortal`.
  */
 export function parseIscsiUri(uri: string): LunAddress {
   const { server, names, ...query } = parseServerUri(uri, example);
@@ -33,7 +32,7 @@ export function parseIscsiUri(uri: string): LunAddress {
   }
   return {
     portal: parsePortal(server, undefined, `The portal of the URI ${uri}`),
-    target: parseTargetName(target, `The target of the URI ${uri}`),
+    target: target.trim(),
     lun,
     ...query,
   };

@@ -18,6 +18,7 @@ describe('an image on a file server', () => {
     ],
     ['nfs://nas:/export/disk', `raw+file://${shares}/nas%3A%252Fexport/disk?sharable=false`],
     ['nfs://2001:db8::1/x/disk', `raw+file://${shares}/%5B2001%3Adb8%3A%3A1%5D%3A%252Fx/disk?sharable=false`],
+    ['nfs://nas~1/disk', `raw+file://${shares}/nas~1%3A%252F/disk?sharable=false`],
     ['nfs://nas/disk?sharable=true', `raw+file://${shares}/nas%3A%252F/disk?sharable=true`],
   ])('%s is known to its driver as one in the folder that is mounted', (uri, known) => {
     expect(nfsLocation.driverUri(uri)).toBe(known);

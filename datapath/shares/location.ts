@@ -49,11 +49,11 @@ export function shareLocation({ type, example, imageOf, ...what }: FileServers):
 }
 
 /**
- * Accepts names of RFC 1123, other names that local networks use, and addresses. mount(8) would read a name
- * that begins with a hyphen as an option.
+ * Accepts any name that a resolver may know, such as NetBIOS names with `$`. mount(8) would read a name that begins
+ * with a hyphen as an option.
  */
 function requireHostName(server: string): void {
-  if (/^[\p{L}\p{N}_[][\p{L}\p{N}\p{M}_.:%\]-]*$/u.test(server)) return;
+  if (!/^-|[\s\p{C}/\\,]/u.test(server)) return;
   throw new PluginError(
     'BadUri',
     `The URI names the server ${JSON.stringify(server)}, which is no name of a host; give its name or address.`,

@@ -13,7 +13,7 @@ export interface Portal {
 }
 
 /** A portal with its group number, as open-iscsi writes it: `10.0.0.1:3260,1`. */
-const grouped = /(?<=^|[\s,;])((?:\[[^\]]*\]|[^\s,;:[\]]+):\d+),\d+(?=[\s,;]|$)/g;
+const grouped = /(?<=^|[\s,;])((?:\[[^\s,;[\]]*\]|[^\s,;:[\]]+):\d+),\d+(?=[\s,;]|$)/g;
 
 /**
  * Parses a list of portals that are separated by commas, semicolons or blanks: `10.0.0.1`, `10.0.0.1:3261`, `[2001:db8::1]:3261`,
@@ -54,7 +54,8 @@ function splitAtBlanks(item: string): readonly string[] {
 export function parsePortal(text: string, defaultPort = iscsiPort, what = 'The portal'): Portal {
   const given = text.trim().replace(/^iscsi:\/\/([^/]*)\/?$/i, '$1');
   if (given.includes('://')) throw invalid(what, 'it is a URL');
-  if (/^(?:iqn|eui|naa)\./i.test(given)) throw invalid(what, 'it is the name of a target');
+  // Without a colon, such a name can be that of a host: eui.example.com.
+  if (/^(?:iqn|eui|naa)\.[^:]*:(?![\d,]+$)/i.test(given)) throw invalid(what, 'it is the name of a target');
   const address = withoutGroups(given);
   const bracketed = /^\[([^\]]*)\](?::(.*))?$/.exec(address);
   if (bracketed !== null) {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { parseTargetName, parseTargetNames } from './target-name.ts';
+import { findTargetNameMistake, parseTargetName, parseTargetNames } from './target-name.ts';
 
 const name = 'iqn.2026-11.org.example:array';
 const other = 'naa.52004567BA64678D';
@@ -24,18 +24,21 @@ describe('names of targets', () => {
   it.each([
     [`"${name}"`, `'"' at position 1`],
     ['iqn.2026–11.org.example:array', '"–" (U+2013) at position 9'],
-    ['iqn.x y', 'a space at position 6'],
     [`${name}\u00ad`, 'an invisible character (U+00AD) at position 30'],
     ['iqn.2026-11.org.example%3Aarray', '"%" at position 24'],
     ['192.0.2.10:3260', 'the address of a portal'],
+    ['iqn.x:{a}*', '"{" at position 7'],
+    ['iqn.x:a;b', '";" at position 8'],
     ['1', 'only a number'],
-    ['', 'empty'],
-  ])('are refused with the character or the cause: %j', (text, cause) => {
-    expect(() => parseTargetName(text)).toThrow(cause);
+  ])('are taken as they are, and their likely mistake is known: %j', (text, cause) => {
+    expect(parseTargetNames(text, 'iqns')).toEqual([text]);
+    expect(findTargetNameMistake(text)).toContain(cause);
   });
 
-  it('says which name of a list is wrong', () => {
-    expect(() => parseTargetNames(`${name},1`, 'iqns')).toThrow('Name 2 of iqns');
-    expect(() => parseTargetNames(`192.0.2.10:3260,1 ${name}`, 'iqns')).toThrow('the address of a portal');
+  it('says which name of a list is impossible', () => {
+    expect(() => parseTargetNames(`${name},iqn.x y`, 'iqns')).toThrow(
+      /Name 2 of iqns.*a space at position 6/,
+    );
+    expect(() => parseTargetName('')).toThrow('empty');
   });
 });

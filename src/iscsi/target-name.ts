@@ -6,14 +6,17 @@ import { nameCharacter } from '../typed-text.ts';
 /** The maximum length of a name (RFC 7143, section 4.2.7.1). */
 const mostBytes = 223;
 
-/**
- * Characters that no target has in its name: blanks, quotes, typographic dashes, and marks of URIs or patterns. Other characters are allowed
- * even if the standards forbid them, because real targets use them.
- */
-const foreign = /[\s\p{C}\p{Z}\p{Pi}\p{Pf}"'`\\<>{}|%*]|(?!-)\p{Pd}/u;
+/** No name has these characters: open-iscsi cannot store them. */
+const impossible = /[\s\p{Cc}]/u;
 
-/** The blanks between two names of a list. */
-const nextName = /\s+(?=(?:iqn|eui|naa)\.)/i;
+/**
+ * Characters that are usually a mistake: quotes, typographic dashes, and marks of URIs or patterns. They are allowed,
+ * because arrays report names that the standards forbid.
+ */
+const unusual = /[\s\p{C}\p{Z}\p{Pi}\p{Pf}"'`\\<>{}|%*;]|(?!-)\p{Pd}/u;
+
+/** The end of a name in a list. A semicolon between other characters belongs to the name. */
+const separator = /,|(?<=^|[\s,]);|;(?=$|[\s,;])|[\s;](?=(?:iqn|eui|naa)\.)/i;
 
 /**
  * Reads a list of names that are separated by commas, semicolons or blanks. `*` means all targets.
@@ -24,10 +27,10 @@ const nextName = /\s+(?=(?:iqn|eui|naa)\.)/i;
  */
 export function parseTargetNames(list: string, what: string): readonly string[] {
   const names = list
-    .split(/[,;]/)
-    .flatMap((part) => part.trim().split(nextName))
+    .split(separator)
+    .map((name) => name.trim())
     .filter((name) => name !== '')
-    .map((name, index) => (name === '*' ? name : parseTargetName(name, `Name ${index + 1} of ${what}`)));
+    .map((name, index) => parseTargetName(name, `Name ${index + 1} of ${what}`));
   return [...new Map(names.map((name) => [name.toLowerCase(), name])).values()];
 }
 
@@ -39,15 +42,20 @@ export function parseTargetNames(list: string, what: string): readonly string[] 
  */
 export function parseTargetName(text: string, what = 'The target'): string {
   const name = text.trim();
-  const wrong = foreign.exec(name);
   if (name === '') throw invalid(what, 'it is empty');
-  if (/^\d+$/.test(name)) throw invalid(what, 'it is only a number');
-  if (isIPv4(name.split(/[:\s]/, 1)[0] ?? '') || name.startsWith('[')) {
-    throw invalid(what, 'it begins with the address of a portal');
-  }
-  if (wrong !== null) throw invalid(what, `it has ${nameCharacter(name, wrong.index)}`);
   if (Buffer.byteLength(name) > mostBytes) throw invalid(what, `it has more than ${mostBytes} bytes`);
+  const wrong = impossible.exec(name);
+  if (wrong !== null) throw invalid(what, `it has ${nameCharacter(name, wrong.index)}`);
   return name;
+}
+
+/** Describes the likely mistake in a name that no target has, such as `is only a number`. */
+export function findTargetNameMistake(name: string): string | undefined {
+  if (/^\d+$/.test(name)) return 'is only a number';
+  if (isIPv4(name.split(':', 1)[0] ?? '') || name.startsWith('['))
+    return 'begins with the address of a portal';
+  const odd = name === '*' ? null : unusual.exec(name);
+  return odd === null ? undefined : `has ${nameCharacter(name, odd.index)}`;
 }
 
 function invalid(what: string, why: string): PluginError {

@@ -50,7 +50,6 @@ export function parseArguments(program: string, name: CallName, argv: readonly s
         return fail(`unrecognized arguments: ${argument}`);
       const [key, value] = argv.slice(index + 1, index + 3);
       if (key === undefined || value === undefined) return fail(`argument ${argument}: expected 2 arguments`);
-      if (Object.hasOwn(object, key)) return fail(`argument ${argument}: ${key} is given twice`);
       Object.defineProperty(object, key, { value, enumerable: true, configurable: true, writable: true });
       index += 2;
     }

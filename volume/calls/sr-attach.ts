@@ -1,4 +1,3 @@
-import { log } from '../../src/posix/log.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
 import type { Handler } from '../../src/smapi/interface.ts';
 import { isUuid } from '../../src/uuid.ts';
@@ -6,7 +5,7 @@ import { findAttached } from '../attached/attached.ts';
 import { recordAttached } from '../attached/record.ts';
 import { parseDeviceConfig } from '../config/device-config.ts';
 import { revealSecrets } from '../config/secrets.ts';
-import { unknownKeys } from '../config/typed-config.ts';
+import { logUnknownKeys } from '../config/typed-config.ts';
 import { loadProvider } from '../providers/index.ts';
 
 /**
@@ -21,9 +20,7 @@ export const attach: Handler<'SR.attach'> = async (parameters) => {
     isForBoot: parameters.dbg === 'static-vdis',
   });
   const { provider } = parseDeviceConfig(configuration);
-  const ignored = unknownKeys(configuration);
-  if (ignored.length > 0)
-    log('warning', `the device-config has keys that mean nothing: ${ignored.join(', ')}`);
+  logUnknownKeys(configuration);
   const loaded = await loadProvider(provider);
   const given = Object.hasOwn(configuration, 'sr_uuid') ? configuration.sr_uuid : undefined;
   if (given === undefined || !isUuid(given)) {

@@ -5,7 +5,7 @@ import { isUuid } from '../../src/uuid.ts';
 import { parseImageFormat } from '../config/device-config.ts';
 import { concealSecrets, revealSecrets, shareSecrets } from '../config/secrets.ts';
 import { checkText, textLimits } from '../config/text.ts';
-import { checkTypedConfig } from '../config/typed-config.ts';
+import { checkTypedConfig, correctKeys } from '../config/typed-config.ts';
 import { loadProvider } from '../providers/index.ts';
 
 /**
@@ -21,7 +21,7 @@ export const create: Handler<'SR.create'> = async ({ uuid, configuration: given,
   }
   checkText(name, "the SR's name", textLimits.name);
   checkText(description, "the SR's description", textLimits.description);
-  const configuration = await revealSecrets(given);
+  const configuration = await revealSecrets(correctKeys(given));
   const provider = await loadProvider(checkTypedConfig(configuration).provider);
   const imageFormat = parseImageFormat(configuration);
   const missing = formatDriver(imageFormat).findMissingTool();

@@ -2,7 +2,7 @@
  * Parses the device-config of an SR. Errors never quote an invalid value, because it may be a secret under the wrong key.
  */
 
-import { type ImageFormat, imageFormats, isImageFormat } from '../../formats/index.ts';
+import { formatDriver, type ImageFormat, imageFormats, isImageFormat } from '../../formats/index.ts';
 import type { Chap } from '../../src/iscsi/chap.ts';
 import { formatPortals, iscsiPort, type Portal, parsePort, parsePortals } from '../../src/iscsi/portal.ts';
 import { parseTargetNames } from '../../src/iscsi/target-name.ts';
@@ -42,13 +42,15 @@ export interface PathConfig {
 export type DeviceConfig = IscsiConfig | HbaConfig | PathConfig;
 
 /** The names of keys in sm's iSCSI drivers, and those of this plugin. */
-const aliases = { target: 'ips', targetIQN: 'iqns', SCSIid: 'ScsiId' } as const;
+export const aliases = { target: 'ips', targetIQN: 'iqns', SCSIid: 'ScsiId' } as const;
 
 type Configuration = Readonly<Record<string, string>>;
 
 /** No array has more. Requests to this many at once still work. */
 const maxPortals = 64;
 const maxTargets = 256;
+/** Characters of a value. The longest valid list of targets has half as many. */
+const maxLength = 131_072;
 
 /** Drivers of sm that an admin may write here by mistake. */
 const otherProviders = ['nfs', 'smb', 'lvm', 'lvmoiscsi', 'lvmohba', 'ext', 'file', 'fcoe', 'gfs2', 'iso'];
@@ -59,7 +61,7 @@ export type AliasedKey = 'ips' | 'iqns' | 'ScsiId';
 /**
  * Reads a device-config.
  *
- * Ignores unknown keys and empty values. checkTypedConfig is stricter, for input of a user.
+ * Ignores unknown keys and empty values.
  *
  * @throws PluginError `InvalidConfiguration` or `InvalidPortal` with the key and valid values.
  */
@@ -78,26 +80,22 @@ export function parseDeviceConfig(configuration: Configuration): DeviceConfig {
 const defaultImageFormat: ImageFormat = 'qcow2';
 
 /**
- * Reads the format for new images: `image-format`, or the first known one of `preferred-image-formats`.
+ * Reads the format for new images: `image-format`, or the first one of `preferred-image-formats` that this host can create.
  *
  * @throws PluginError `InvalidConfiguration`.
  */
 export function parseImageFormat(configuration: Configuration): ImageFormat {
-  const read = (key: string): readonly string[] | undefined =>
-    given(configuration, key)
-      ?.split(',')
-      .map((name) => name.trim().toLowerCase());
-  const preferred = read('preferred-image-formats');
-  const [name, ...others] = read('image-format') ?? [
-    preferred?.find(isImageFormat) ?? preferred?.[0] ?? defaultImageFormat,
-  ];
-  if (!isImageFormat(name) || others.length > 0) {
-    throw invalid(`image-format is unknown; write ${imageFormats.join(' or ')}`);
+  const name = given(configuration, 'image-format')?.trim().toLowerCase();
+  if (name === undefined) {
+    const preferred = given(configuration, 'preferred-image-formats')?.toLowerCase().split(',') ?? [];
+    const formats = new Set(preferred.map((each) => each.trim()).filter(isImageFormat));
+    return (
+      [...formats].find((format) => formatDriver(format).findMissingTool() === undefined) ??
+      defaultImageFormat
+    );
   }
-  if (preferred?.includes(name) === false) {
-    throw invalid('image-format and preferred-image-formats differ; give one of them');
-  }
-  return name;
+  if (isImageFormat(name)) return name;
+  throw invalid(`image-format is unknown; write ${imageFormats.join(' or ')}`);
 }
 
 /**
@@ -134,6 +132,11 @@ export function plainDeviceConfig(
   const ips = formatPortals(portals, readPort(configuration));
   const provider = 'provider' in configuration ? { provider: 'iscsi' } : {};
   return extendDeviceConfig(configuration, { ...provider, ips, iqns: iqns.join(','), ScsiId: scsiId });
+}
+
+/** The SCSI id of a device-config, as it is written there. */
+export function writtenScsiId(configuration: Configuration): string | undefined {
+  return given(configuration, 'ScsiId')?.trim();
 }
 
 function parsePath(configuration: Configuration): PathConfig {
@@ -208,7 +211,7 @@ function parseChap(configuration: Configuration, userKey: string, secretKey: str
 }
 
 /** Removes the byte order mark and the line break that an editor or echo adds to a value in a file. No name or secret has them. */
-export function withoutMarks(value: string | undefined): string | undefined {
+function withoutMarks(value: string | undefined): string | undefined {
   return value?.replace(/^\ufeff/, '').replace(/\r?\n$/, '');
 }
 
@@ -218,6 +221,9 @@ function given(configuration: Configuration, key: string): string | undefined {
   const values = new Map(
     names.flatMap((name) => {
       const value = Object.hasOwn(configuration, name) ? configuration[name] : undefined;
+      if (value !== undefined && value.length > maxLength) {
+        throw invalid(`${name} has more than ${maxLength} characters`);
+      }
       return value === undefined || value.trim() === '' ? [] : [[name, value] as const];
     }),
   );

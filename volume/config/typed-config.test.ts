@@ -1,31 +1,46 @@
 import { describe, expect, it } from 'vitest';
-import { parseImageFormat } from './device-config.ts';
-import { checkTypedConfig } from './typed-config.ts';
+import { parseDeviceConfig, parseImageFormat } from './device-config.ts';
+import { checkTypedConfig, correctKeys } from './typed-config.ts';
 
 const portal = { ips: '10.0.0.1' };
 const chosen = { ...portal, iqns: 'iqn.x:y' };
 
 describe('a typed device-config', () => {
   it.each([
-    [{ ...portal, image_format: 'raw' }, 'no key "image_format"; write image-format if you mean that'],
-    [{ ...chosen, ScsiID: '' }, 'no key "ScsiID"; write ScsiId if you mean that'],
-    [{ ...chosen, ScsiId: '' }, 'ScsiId is empty'],
-    [{ ...portal, iqns: ' ' }, 'iqns is empty'],
-    [{ ...portal, iqn: 'iqn.x:y' }, 'write iqns if you mean that'],
-    [{ ...portal, 'chappassword-filename': 'a' }, 'write chappassword if you mean that'],
-    [{ ...portal, server: 'a' }, 'no key "server"; there are provider, ips'],
-    [{ ...portal, force: 'yes' }, 'force must be true or false'],
-    [{ ips: '10.0.0.1:3260', port: '3261' }, 'port=3261 has no effect'],
-    [{ ...portal, path: '/srv' }, 'path means nothing with provider=iscsi'],
-    [{ provider: 'path', path: '/srv ' }, 'path begins or ends with a blank'],
+    [{ image_format: 'raw' }, { 'image-format': 'raw' }],
+    [{ ScsiID: '3600' }, { ScsiId: '3600' }],
+    [{ iqn: 'iqn.x:y' }, { iqns: 'iqn.x:y' }],
     [
-      { ...portal, chapuser: 'u', chappassword: 's3cret\u00a0' },
-      'chappassword has an invisible character (U+00A0); type it',
+      { chapusr: 'u', chap_password_secret: 'uuid' },
+      { chapuser: 'u', chappassword_secret: 'uuid' },
     ],
-    [{ provider: 'path', path: '/srv', ips: 'a' }, 'ips means nothing with provider=path'],
+  ])('has the key that a misspelled one means: %j', (typed, meant) => {
+    expect(correctKeys(typed)).toEqual(meant);
+  });
+
+  it.each([
+    { Force: 'true' },
+    { iqn: 'iqn.x:other', targetIQN: 'iqn.x:y' },
+    { host: 'a', pool: 'b', source: 'c', LUNid: '1', localIQN: 'iqn.x:host' },
+  ])('keeps keys where a guess could do harm: %j', (typed) => {
+    expect(correctKeys(typed)).toEqual(typed);
+  });
+
+  it.each([
+    { port: '', SCSIid: '', ScsiId: ' ', provider: '', target: '', 'image-format': '', force: '', path: '' },
+    { multiSession: '10.0.0.1,3260,iqn.x:y|', LUNid: '1', localIQN: 'iqn.x:host', usediscoverynumber: '0' },
+    { owner: 'team a', force: 'no', path: '/srv' },
+    { ips: '10.0.0.1:3260', port: '3261' },
+  ])('means the same with keys that have no effect: %j', (more) => {
+    expect(checkTypedConfig(correctKeys({ ...chosen, ...more }))).toEqual(parseDeviceConfig(chosen));
+  });
+
+  it.each([
     [{ provider: 'hba', chapuser: 'u' }, 'chapuser means nothing with provider=hba'],
     [{ provider: 'hba', iqns: 'iqn.x:y' }, 'iqns means nothing with provider=hba'],
-  ])('is refused where something would be ignored: %j', (configuration, message) => {
+    [{ ips: '[ '.repeat(1_000_000) }, 'ips has more than 131072 characters'],
+    [{ ...portal, SCSIid: '3'.repeat(2000) }, 'ScsiId cannot be used: it has more than 1024 characters'],
+  ])('is refused with the cause: %#', (configuration, message) => {
     expect(() => checkTypedConfig(configuration)).toThrow(message);
   });
 
@@ -60,17 +75,14 @@ describe('the format of images', () => {
   it.each([
     [{}, 'qcow2'],
     [{ 'image-format': ' RAW ' }, 'raw'],
-    [{ 'preferred-image-formats': 'vmdk, vhd,qcow2' }, 'vhd'],
-    [{ 'preferred-image-formats': 'vhd,qcow2', 'image-format': 'qcow2' }, 'qcow2'],
+    [{ 'preferred-image-formats': 'vmdk, raw,qcow2' }, 'raw'],
+    [{ 'preferred-image-formats': 'vmdk' }, 'qcow2'],
+    [{ 'preferred-image-formats': 'vhd', 'image-format': 'raw' }, 'raw'],
   ])('is read from %j', (configuration, format) => {
     expect(parseImageFormat(configuration)).toBe(format);
   });
 
-  it.each([
-    { 'image-format': 'raw,vhd' },
-    { 'preferred-image-formats': 'vmdk' },
-    { 'preferred-image-formats': 'vhd', 'image-format': 'raw' },
-  ])('is refused in %j', (configuration) => {
-    expect(() => parseImageFormat(configuration)).toThrow('image-format');
+  it('is one format', () => {
+    expect(() => parseImageFormat({ 'image-format': 'raw,vhd' })).toThrow('image-format');
   });
 });

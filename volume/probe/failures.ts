@@ -35,8 +35,9 @@ export function sentenceOf(error: unknown): string {
  *
  * @param failures at least one.
  * @param initiatorName this host's name, which the array must admit.
+ * @param remark follows the description of the failures.
  */
-export function toProbeError(failures: readonly unknown[], initiatorName: string): Error {
+export function toProbeError(failures: readonly unknown[], initiatorName: string, remark = ''): Error {
   const ours = failures.find((error) => error instanceof SmapiError);
   if (ours !== undefined) return ours;
   const iscsi = failures.filter((error) => error instanceof IscsiError);
@@ -45,7 +46,7 @@ export function toProbeError(failures: readonly unknown[], initiatorName: string
     const advice = failures.some((error) => error instanceof ScsiError) ? '; see the log of the array' : '';
     return new PluginError('ProbeFailed', `${sentences(failures)}${advice}.`, { cause: failures[0] });
   }
-  const all = sentences([main, ...iscsi.filter((error) => error !== main)]);
+  const all = sentences([main, ...iscsi.filter((error) => error !== main)]) + remark;
   const options = { cause: main };
   switch (main.step === 'resolve' && main.kind === 'timeout' ? 'hostname' : main.kind) {
     case 'authentication':

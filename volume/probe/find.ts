@@ -1,10 +1,12 @@
 /** Finds the units that a device-config names, over all their paths. See takeInventory. */
 
 import { formatPortal } from '../../src/iscsi/portal.ts';
+import { meansScsiId } from '../../src/scsi-id.ts';
 import { NumberedError, PluginError } from '../../src/smapi/errors.ts';
 import type { IscsiConfig } from '../config/device-config.ts';
 import { enumerate, sentenceOf, sentences, toProbeError } from './failures.ts';
 import { type Inventory, takeInventory } from './inventory.ts';
+import { likelyMistakes } from './likely-mistakes.ts';
 import { groupUnits, type Unit } from './units.ts';
 
 /**
@@ -23,16 +25,19 @@ export async function findUnits(
   const inventory = await takeInventory(config, initiatorName, signal);
   if (inventory.targets.length === 0) {
     if (inventory.failures.length === 0) throw noTargets(config, initiatorName);
-    throw toProbeError(inventory.failures, initiatorName);
+    throw toProbeError(inventory.failures, initiatorName, likelyMistakes(config));
   }
   const units = groupUnits(inventory.luns);
   if (units.length === 0) throw noLuns(inventory, initiatorName);
-  const chosen =
-    config.scsiId === undefined
-      ? units
-      : units.filter(({ luns: [lun] }) => lun.identity?.id === config.scsiId);
-  if (chosen.length === 0) throw noSuchLun(inventory, units);
+  const chosen = config.scsiId === undefined ? units : withScsiId(units, config.scsiId);
+  if (chosen.length === 0) throw noSuchLun(inventory, units, likelyMistakes(config));
   return { units: chosen, inventory };
+}
+
+/** Prefers the exact id, because two LUNs may report ids that differ only in their spelling. */
+function withScsiId(units: readonly Unit[], scsiId: string): readonly Unit[] {
+  const exact = units.filter(({ luns: [lun] }) => lun.identity?.id === scsiId);
+  return exact.length > 0 ? exact : units.filter(({ luns: [lun] }) => meansScsiId(scsiId, lun.identity?.id));
 }
 
 /** The error for portals that answer but offer no target. */
@@ -53,7 +58,7 @@ function noLuns({ targets, failures }: Inventory, initiatorName: string): Error 
 }
 
 /** The message does not repeat an unknown SCSI id, because users may have typed a secret there. */
-function noSuchLun({ targets, failures }: Inventory, units: readonly Unit[]): Error {
+function noSuchLun({ targets, failures }: Inventory, units: readonly Unit[], remark: string): Error {
   const luns = units.flatMap((unit) => unit.luns);
   const ids = [...new Set(luns.flatMap(({ identity }) => (identity === undefined ? [] : [identity.id])))];
   const shown = ids.length > 8 ? `${ids.slice(0, 8).join(', ')} and ${ids.length - 8} more` : ids.join(', ');
@@ -62,6 +67,6 @@ function noSuchLun({ targets, failures }: Inventory, units: readonly Unit[]): Er
   return new NumberedError(
     107,
     'NoSuchLun',
-    `No LUN of ${enumerate(targets)} has the SCSI id that ScsiId says; they have ${shown === '' ? 'none' : shown}${also}.`,
+    `No LUN of ${enumerate(targets)} has the SCSI id that ScsiId says${remark}; they have ${shown === '' ? 'none' : shown}${also}.`,
   );
 }

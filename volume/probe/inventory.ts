@@ -2,6 +2,7 @@
 import { type DiscoveredTarget, IscsiError, type LunEntry, login, type Session } from 'node-iscsi-initiator';
 import type { ScsiIdentity } from '../../scsi/udev-id.ts';
 import { formatPortal, isUnscopedLinkLocal, type Portal } from '../../src/iscsi/portal.ts';
+import { meansScsiId } from '../../src/scsi-id.ts';
 import type { IscsiConfig } from '../config/device-config.ts';
 import { type Answer, credentials, discover } from './discovery.ts';
 import { sentenceOf } from './failures.ts';
@@ -60,7 +61,7 @@ export async function takeInventory(
   const wanted = new Set(config.iqns.map((name) => name.toLowerCase()));
   const takesAll = wanted.size === 0 || wanted.has('*');
   const wants = (identity: ScsiIdentity | undefined): boolean =>
-    config.scsiId === undefined || identity?.id === config.scsiId;
+    config.scsiId === undefined || meansScsiId(config.scsiId, identity?.id);
 
   const luns = new Map<string, Promise<Lun>>();
   const failures: unknown[] = [];

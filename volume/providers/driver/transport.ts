@@ -110,7 +110,7 @@ export interface Transport {
    *
    * @throws PluginError `InvalidConfiguration`.
    */
-  scsiIdOf(configuration: Configuration): string;
+  scsiIdOf(configuration: Configuration): string | Promise<string>;
   /** Answers SR.probe. */
   probe(configuration: Configuration): Promise<readonly ProbeResult[]>;
   /** Inspects the LUN that a device-config names. Changes nothing. */

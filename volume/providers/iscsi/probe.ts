@@ -6,6 +6,7 @@ import { type IscsiConfig, parseDeviceConfig } from '../../config/device-config.
 import { discover, mergeTargets } from '../../probe/discovery.ts';
 import { sentenceOf, toProbeError } from '../../probe/failures.ts';
 import { findUnits, noTargets } from '../../probe/find.ts';
+import { likelyMistakes } from '../../probe/likely-mistakes.ts';
 import { targetRow, unitRows } from '../../probe/results.ts';
 import type { Configuration } from '../driver/index.ts';
 
@@ -46,7 +47,7 @@ async function probeTargets(
 ): Promise<readonly ProbeResult[]> {
   const { answers, failures, warnings } = await discover(config, initiatorName, signal);
   const errors = failures.map(({ error }) => error);
-  if (answers.length === 0) throw toProbeError(errors, initiatorName);
+  if (answers.length === 0) throw toProbeError(errors, initiatorName, likelyMistakes(config));
   const targets = mergeTargets(answers);
   if (targets.length === 0) throw noTargets(config, initiatorName);
   const allWarnings = [...warnings, ...errors.map(sentenceOf)];

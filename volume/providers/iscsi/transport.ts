@@ -1,6 +1,7 @@
 /** LUNs of iSCSI targets. This host logs in to attach an SR, and logs out to detach it. */
 import { readInitiatorName } from '../../../src/iscsi/initiator-name.ts';
-import { plainDeviceConfig } from '../../config/device-config.ts';
+import { canBeReported } from '../../../src/scsi-id.ts';
+import { plainDeviceConfig, writtenScsiId } from '../../config/device-config.ts';
 import type { LunReach, SeenLun, Transport } from '../driver/transport.ts';
 import { parseLunConfig } from './config.ts';
 import { connectBySessions } from './connection.ts';
@@ -8,7 +9,7 @@ import { loadInitiator, loadUserspace } from './parts.ts';
 
 /** The transport of `provider=iscsi`. */
 export const iscsiTransport: Transport = {
-  scsiIdOf: (configuration) => parseLunConfig(configuration).scsiId,
+  scsiIdOf,
   probe: async (configuration) => await (await import('./probe.ts')).probeArray(configuration),
   inspect,
   guessReach,
@@ -38,6 +39,13 @@ export const iscsiTransport: Transport = {
   },
 };
 
+/** Asks the array if only the array can know the spelling: `3600A…` may be the user's capitals, or those of the LUN. */
+async function scsiIdOf(configuration: Readonly<Record<string, string>>): Promise<string> {
+  const { scsiId } = parseLunConfig(configuration);
+  const written = writtenScsiId(configuration) ?? scsiId;
+  return written !== scsiId && canBeReported(written) ? (await inspect(configuration)).scsiId : scsiId;
+}
+
 async function inspect(configuration: Readonly<Record<string, string>>): Promise<SeenLun> {
   const config = parseLunConfig(configuration);
   const { inspectLun, readLun, writeLun } = await loadUserspace();
@@ -46,7 +54,7 @@ async function inspect(configuration: Readonly<Record<string, string>>): Promise
   return {
     ...{ scsiId, size, content, warnings, where: `over ${lun.target}` },
     ...(obstacle === undefined ? {} : { obstacle }),
-    configuration: plainDeviceConfig(configuration, config, iqnsOf(targets)),
+    configuration: plainDeviceConfig(configuration, { ...config, scsiId }, iqnsOf(targets)),
     reach: { targets: targets.map(({ iqn, portals }) => ({ iqn, portals })) },
     read: (offset, length) => readLun(config, seen, offset, length),
     write: (writes) => writeLun(config, seen, writes),
@@ -59,7 +67,7 @@ async function inspect(configuration: Readonly<Record<string, string>>): Promise
 }
 
 function guessReach(configuration: Readonly<Record<string, string>>): LunReach {
-  const iqns = (configuration.iqns ?? configuration.targetIQN ?? '').split(',').filter((iqn) => iqn !== '');
+  const iqns = (configuration.iqns || configuration.targetIQN || '').split(',').filter((iqn) => iqn !== '');
   return { targets: iqns.map((iqn) => ({ iqn, portals: [] })) };
 }
 

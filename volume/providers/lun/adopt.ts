@@ -38,7 +38,7 @@ export async function findOwner(configuration: Configuration): Promise<OwnedSr> 
  */
 export async function adoptSr(configuration: Configuration): Promise<void> {
   const { inspect, scsiIdOf } = await transportFor(configuration);
-  const scsiId = scsiIdOf(configuration);
+  const scsiId = await scsiIdOf(configuration);
   waitsFor('the LUN and its hosts', limit);
   await withLunLock(scsiId, async () => {
     await releaseStaleUses(scsiId);

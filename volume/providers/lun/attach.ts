@@ -38,7 +38,7 @@ const limit = 900_000;
 export async function attachSr(configuration: Configuration, uuid: string): Promise<AttachedSr> {
   const { provider } = parseDeviceConfig(configuration);
   const transport = await transportFor(configuration);
-  const scsiId = transport.scsiIdOf(configuration);
+  const scsiId = await transport.scsiIdOf(configuration);
   const place = { configuration, transport, scsiId, uuid };
   const attached = ({ name, description }: SrIdentity): AttachedSr => ({
     ...{ uuid, provider, path: mountPath(uuid) },

@@ -35,7 +35,7 @@ const limit = 1_800_000;
  */
 export async function createSr(configuration: Configuration, identity: NewSr): Promise<Configuration> {
   const transport = await transportFor(configuration);
-  const scsiId = transport.scsiIdOf(configuration);
+  const scsiId = await transport.scsiIdOf(configuration);
   waitsFor('the LUN and its cluster', limit);
   const { requireCluster } = await loadCluster();
   const cluster = await requireCluster();
