@@ -9,6 +9,7 @@ import { requireOwnFolder } from '../src/own-folder.ts';
 import { posix } from '../src/posix/index.ts';
 import { messageOf } from '../src/text/error-message.ts';
 import { nameCharacter } from '../src/typed-text.ts';
+import { installedVersion } from '../src/version.ts';
 import { findCommand, guess, listCommands, type NamedCommand } from './command/find.ts';
 import { UsageError } from './command/index.ts';
 import { Output } from './command/output.ts';
@@ -31,7 +32,7 @@ async function main(given: readonly string[], terminal: Terminal): Promise<numbe
     return await help(words[0] === 'help' ? words.slice(1) : words, terminal);
   }
   if (words.length === 1 && words[0] === '--version') {
-    for (const line of [`${packageJson.name} ${packageJson.version}`, ...carriedPackages()])
+    for (const line of [`${packageJson.name} ${installedVersion()}`, ...carriedPackages()])
       terminal.print(line);
     return 0;
   }
