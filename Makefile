@@ -7,6 +7,7 @@
 ## make bench     the benchmarks, or BENCH=datapath; figures go to bench/figures, with SIZE=quick to build/figures
 ## make install   the plugins, below DESTDIR
 ## make package   what a bare dom0 installs, as .rpm, .deb and .tar.xz, in build/package
+## make pool-test  install, guests and faults on a real POOL=ADDRESS, by ssh and xe: test/pool-test/README.md
 ## make lab       the scenarios, or SCENARIO=b, in a lab of their own: up, run, down
 ## make lab-up    bring up the lab: an iSCSI target and LAB_HOSTS=3 hosts, as virtual machines
 ## make lab-ssh   a shell on HOST=host1 of the lab, or COMMAND=...
@@ -38,7 +39,7 @@ GYP := $(NODE) node_modules/node-gyp/bin/node-gyp.js --nodedir=$(CURDIR)/node_mo
 SOURCES = $(shell find src scsi formats volume datapath cluster cli plugins native/lib -name '*.ts' -not -name '*.test.ts')
 NATIVE_SOURCES = $(shell find native src datapath cluster packaging -name '*.cc' -o -name '*.h' -o -name '*.gyp')
 
-.PHONY: FORCE help demo test test-all test-tools simulate mutate lint asan bench install package clean packages root lab lab-box lab-check lab-down \
+.PHONY: FORCE help demo test test-all test-tools simulate mutate lint asan bench install package pool-test clean packages root lab lab-box lab-check lab-down \
   lab-install lab-packages lab-scenario lab-ssh lab-up npm-compiled npm-sources
 
 help:
@@ -79,6 +80,9 @@ install: build/bundles/.built
 package: build/bundles/.built
 	@packaging/debian-packages $(PACKAGE_PACKAGES)
 	$(NODE) packaging/package/main.ts build/package $(if $(FAST),--fast)
+
+pool-test: $(if $(POOL),build/pool-test/.built,node_modules/.installed)
+	@$(NODE) test/pool-test/main.ts
 
 lab-box: node_modules/.installed lab-packages
 	$(AS_ROOT) $(NODE) vagrant/box/main.ts
@@ -130,6 +134,17 @@ build/lab-package/.built: build/bundles/.built build/version $(shell find packag
 	@packaging/debian-packages $(PACKAGE_PACKAGES)
 	$(NODE) packaging/package/main.ts build/lab-package --fast
 	touch $@
+
+# The package of this commit, and the same as a later version, for the upgrade.
+build/pool-test/.built: build/bundles/.built build/version build/pool-test/guest/ramdisk $(shell find packaging -type f)
+	$(NODE) packaging/package/main.ts build/pool-test/first --fast
+	PACKAGE_VERSION=$$(rpm -qp --qf '%{VERSION}' build/pool-test/first/*.rpm).1 $(NODE) packaging/package/main.ts build/pool-test/next --fast
+	rm build/pool-test/*/*.{deb,tar}
+	touch $@
+
+build/pool-test/guest/ramdisk: $(wildcard test/pool-test/guest/*) | build/Release/.built
+	@packaging/debian-packages $(PACKAGE_PACKAGES) cpio openssh-client
+	$(NODE) test/pool-test/guest/build.ts $(@D)
 
 # The same program for tests: a call dies where GFS2_SR_FAULT tells it to.
 build/fault-points/.built: build/installed test/support/call-process.ts
