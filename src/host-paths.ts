@@ -22,6 +22,12 @@ export const hostPaths = {
   poolRole: process.env.GFS2_SR_POOL_ROLE ?? '/etc/xensource/pool.conf',
   /** The disks that xapi attaches at boot. */
   staticVdis: process.env.GFS2_SR_STATIC_VDIS_DIR ?? '/etc/xensource/static-vdis',
+  /** The drivers of sm, the storage manager of XCP-ng. */
+  sm: process.env.GFS2_SR_SM_DIR ?? '/opt/xensource/sm',
+  /** The files in which sm counts the SRs of each iSCSI target. */
+  smReferences: process.env.GFS2_SR_SM_REFERENCES_DIR ?? '/var/run/sr-ref',
+  /** The locks of sm. */
+  smLocks: process.env.GFS2_SR_SM_LOCKS_DIR ?? '/var/lock/sm',
   /** The socket of xapi. */
   xapi: process.env.GFS2_SR_XAPI_SOCKET ?? '/var/lib/xcp/xapi',
 } as const;

@@ -1,8 +1,6 @@
-import { readFileSync } from 'node:fs';
 import { writeToKernel } from '../disks/host-command.ts';
 import { multipathDevice } from '../disks/multipath.ts';
 import type { Path } from './model.ts';
-import { replacementTimeout } from './record-text.ts';
 import { recoveryTimeoutFile } from './sysfs.ts';
 
 /**
@@ -17,16 +15,14 @@ export async function blockDevice(scsiId: string, paths: readonly Path[]): Promi
   if (first === undefined) throw new TypeError('a LUN without paths has no device');
   const map = await multipathDevice(scsiId, paths);
   if (map !== undefined) return map;
-  await Promise.all(paths.map(({ session }) => setRecoveryTimeout(session.id)));
+  await Promise.all(paths.map(({ session }) => setRecoveryTimeout(session.id, 'off')));
   return first.device;
 }
 
 /**
- * Makes I/O wait for a lost session. Another program may have made the session's record, or multipathd may
- * have changed the timeout.
+ * Sets the seconds for which I/O waits for a lost session. It writes also an equal value, because the kernel then ignores
+ * the timeout of the session's record. Another program may change the record, and iscsid reads it again at a restart.
  */
-async function setRecoveryTimeout(session: number): Promise<void> {
-  const value = replacementTimeout < 0 ? 'off' : String(replacementTimeout);
-  const file = recoveryTimeoutFile(session);
-  if (readFileSync(file, 'utf8').trim() !== value) await writeToKernel(file, value, 5_000);
+export async function setRecoveryTimeout(session: number, seconds: number | 'off'): Promise<void> {
+  await writeToKernel(recoveryTimeoutFile(session), String(seconds), 5_000);
 }

@@ -6,8 +6,11 @@ import { createHash } from 'node:crypto';
 import { readdirSync, readFileSync } from 'node:fs';
 import { removeFile, writeFileAtomically } from '../../src/atomic-file.ts';
 import { makeHostFolder } from '../../src/own-folder.ts';
+import { findRecord } from './database.ts';
 import { stateFolder } from './locks.ts';
 import type { KernelTarget, Session } from './model.ts';
+import { portalName } from './sessions.ts';
+import { isReferencedBySm, isSharedWithSm } from './sm-references.ts';
 
 interface ClaimedTarget {
   /** In lower case. */
@@ -16,6 +19,8 @@ interface ClaimedTarget {
   readonly rawLun?: string;
   /** Numbers of the sessions that existed before any LUN needed them. This plugin does not end them. */
   readonly strangers?: readonly number[];
+  /** The portals whose sessions this plugin ends. A record cannot tell, because each discovery replaces it. */
+  readonly portals?: readonly string[];
 }
 
 interface Claim {
@@ -24,36 +29,47 @@ interface Claim {
 }
 
 /**
- * Records that a LUN needs the sessions with a target, in addition to its other sessions.
+ * Records that a LUN needs the sessions with a target, in addition to its other sessions. Sessions of sm become ours,
+ * because sm leaves the logout to the last user of the target.
  *
  * @param present the current sessions with the target.
  * @returns whether this is a new claim of the LUN.
  */
 export function claimTarget(
   scsiId: string,
-  { iqn, rawLun }: Pick<KernelTarget, 'iqn' | 'rawLun'>,
+  { iqn, rawLun, portals }: Pick<KernelTarget, 'iqn' | 'rawLun' | 'portals'>,
   present: readonly Session[],
 ): boolean {
-  const claimed = targetsOf(scsiId);
+  const claimed = claimedTargets(scsiId);
   const others = claimed.filter((target) => target.iqn !== iqn.toLowerCase());
   makeHostFolder(claimsFolder());
   const earlier = readClaims()
     .flatMap(({ targets }) => targets)
-    .find((target) => target.iqn === iqn.toLowerCase());
-  const strangers = earlier === undefined ? present.map(({ id }) => id) : (earlier.strangers ?? []);
-  const target = { iqn: iqn.toLowerCase(), ...(rawLun === undefined ? {} : { rawLun }), strangers };
+    .filter((target) => target.iqn === iqn.toLowerCase());
+  const [first] = earlier;
+  const found = first === undefined ? present.map(({ id }) => id) : (first.strangers ?? []);
+  const isInherited = isReferencedBySm(iqn);
+  const own = isInherited
+    ? [...portals, ...present]
+    : portals.filter((portal) => findRecord(iqn, portal)?.ours !== false);
+  const target = {
+    iqn: iqn.toLowerCase(),
+    ...(rawLun === undefined ? {} : { rawLun }),
+    strangers: isInherited ? [] : found,
+    portals: [...new Set([...earlier.flatMap((each) => each.portals ?? []), ...own.map(portalName)])],
+  };
   writeClaim({ scsiId, targets: [...others, target] });
   return others.length === claimed.length;
 }
 
 /** The number by which a target should show a LUN; undefined if it is unknown. */
 export function claimedLun(scsiId: string, iqn: string): string | undefined {
-  return targetsOf(scsiId).find((target) => target.iqn === iqn.toLowerCase())?.rawLun;
+  return claimedTargets(scsiId).find((target) => target.iqn === iqn.toLowerCase())?.rawLun;
 }
 
 /** Records that a LUN no longer needs the sessions with a target. */
 export function dropTarget(scsiId: string, iqn: string): void {
-  const targets = targetsOf(scsiId).filter((target) => target.iqn !== iqn.toLowerCase());
+  const targets = claimedTargets(scsiId).filter((target) => target.iqn !== iqn.toLowerCase());
   if (targets.length > 0) writeClaim({ scsiId, targets });
   else dropClaim(scsiId);
 }
@@ -64,12 +80,15 @@ export function dropClaim(scsiId: string): void {
 }
 
 /**
- * Whether a session was made for a LUN, or earlier for other LUNs of the same target. False if there is no
- * claim.
+ * Whether a session ends with the last LUN that needs it: it was made for a LUN, earlier for other LUNs of the same
+ * target, or by sm. False if there is no claim.
  */
-export function wasMadeFor(scsiId: string, { id, iqn }: Session): boolean {
-  const target = targetsOf(scsiId).find((each) => each.iqn === iqn.toLowerCase());
-  return target !== undefined && target.strangers?.includes(id) !== true;
+export function wasMadeFor(scsiId: string, session: Session): boolean {
+  const { id, iqn } = session;
+  const target = claimedTargets(scsiId).find((each) => each.iqn === iqn.toLowerCase());
+  if (target === undefined || target.strangers?.includes(id) === true) return false;
+  if (target.portals?.includes(portalName(session)) === true) return true;
+  return isSharedWithSm(iqn) || findRecord(iqn, session)?.ours === true;
 }
 
 /** Whether another LUN than `scsiId` needs the sessions with a target. */
@@ -79,7 +98,8 @@ export function isClaimed(iqn: string, scsiId: string): boolean {
   );
 }
 
-function targetsOf(scsiId: string): readonly ClaimedTarget[] {
+/** The targets whose sessions a LUN needs. */
+export function claimedTargets(scsiId: string): readonly ClaimedTarget[] {
   return readClaims().find((claim) => claim.scsiId === scsiId)?.targets ?? [];
 }
 

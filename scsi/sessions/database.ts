@@ -20,8 +20,9 @@ import {
 import { PluginError } from '../../src/smapi/errors.ts';
 import { run } from '../disks/host-command.ts';
 import type { KernelTarget, TargetPortal } from './model.ts';
-import { editRecord, fieldsFor, isOurs, ownFields } from './record-text.ts';
+import { editRecord, fieldsFor, fieldsForSharing, isOurs } from './record-text.ts';
 import { isSamePortal, portalName } from './sessions.ts';
+import { isSharedWithSm } from './sm-references.ts';
 
 /** Depending on the distribution, iscsiadm is compiled for one of these folders. */
 const roots: readonly string[] = ['/etc/iscsi', '/var/lib/iscsi'];
@@ -67,8 +68,16 @@ export async function putRecord(target: KernelTarget, portal: TargetPortal): Pro
   const kept = outdated === undefined ? found : undefined;
   const record = kept ?? (await makeRecord(target.iqn, portal));
   const ours = kept === undefined || kept.ours;
-  rewrite(record.file, ours, { ...fieldsFor(target), ...(ours ? ownFields : {}) });
+  rewrite(record.file, ours, fieldsFor(target, { ours, shared: isSharedWithSm(target.iqn) }));
   return { ...record, ours };
+}
+
+/** Takes the settings that would harm sm out of the records that an earlier version has written. */
+export function shareRecords(iqn: string): void {
+  for (const { file, ours } of listRecords(iqn).filter(({ iface }) => iface === 'default')) {
+    const fields = fieldsForSharing(read(file) ?? '');
+    if (fields !== undefined) rewrite(file, ours, fields);
+  }
 }
 
 export async function deleteRecord(iqn: string, record: NodeRecord): Promise<void> {

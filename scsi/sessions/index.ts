@@ -16,3 +16,4 @@ export type {
 export { isUsable, listPaths, rescan, waitForPaths } from './paths.ts';
 export { logOut, release } from './release.ts';
 export { distinctPortals, listSessions } from './sessions.ts';
+export { keepSessions, leaveSessions, shareSessions } from './sharing.ts';

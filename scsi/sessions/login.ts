@@ -20,6 +20,8 @@ import type { KernelTarget, Login, Session, TargetPortal } from './model.ts';
 import { waitForLogins } from './pending.ts';
 import { checkCredentials, loginTimeout } from './record-text.ts';
 import { distinctPortals, isSamePortal, isUp, listSessions, portalName, sessionOver } from './sessions.ts';
+import { withSmPaused } from './sm-calls.ts';
+import { addReferences, dropReferences } from './sm-references.ts';
 
 /**
  * Milliseconds for all portals together. iscsid handles logins mostly one by one, so a busy host needs far
@@ -51,33 +53,41 @@ const iscsiadmTimeout = 300_000;
 export async function logIn(target: KernelTarget, scsiId: string): Promise<Login> {
   checkCredentials(target);
   const initiatorName = readInitiatorName();
-  await prepareInitiator();
-  return withTargets([target.iqn], async () => {
-    const before = listSessions(target.iqn);
-    const claimed = claimTarget(scsiId, target, before);
-    const logins = await Promise.all(
-      distinctPortals(target).map((portal) => logInOver(target, portal, initiatorName)),
-    );
-    const failures = failuresOf(logins, listSessions(target.iqn));
-    // Wait for pending logins, because a session that appears later would have no record.
-    if (!listSessions(target.iqn).some(isUp)) await waitForLogins([target.iqn], pendingLoginTimeout);
-    const sessions = listSessions(target.iqn);
-    const made = sessions.filter(
-      (session) =>
-        !before.some(({ id }) => id === session.id) &&
-        !logins.some(({ portal, isForeign }) => isForeign && isSamePortal(session, portal)),
-    );
-    if (sessions.some(isUp)) return { sessions, made, failures };
-    try {
-      await endSessions(made);
-      await deleteUnusedRecords(target);
-      if (claimed) dropTarget(scsiId, target.iqn);
-    } catch (error) {
-      // The claim stays, so that the release of the LUN ends the sessions.
-      log('warning', (error as Error).message);
-    }
-    throw toLoginError(failures);
+  return await withSmPaused(async () => {
+    await prepareInitiator();
+    return await withTargets([target.iqn], () => logInLocked(target, scsiId, initiatorName));
   });
+}
+
+async function logInLocked(target: KernelTarget, scsiId: string, initiatorName: string): Promise<Login> {
+  const before = listSessions(target.iqn);
+  const claimed = claimTarget(scsiId, target, before);
+  await addReferences([target.iqn, ...before.map(({ iqn }) => iqn)], scsiId);
+  const logins = await Promise.all(
+    distinctPortals(target).map((portal) => logInOver(target, portal, initiatorName)),
+  );
+  const failures = failuresOf(logins, listSessions(target.iqn));
+  // Wait for pending logins, because a session that appears later would have no record.
+  if (!listSessions(target.iqn).some(isUp)) await waitForLogins([target.iqn], pendingLoginTimeout);
+  const sessions = listSessions(target.iqn);
+  const made = sessions.filter(
+    (session) =>
+      !before.some(({ id }) => id === session.id) &&
+      !logins.some(({ portal, isForeign }) => isForeign && isSamePortal(session, portal)),
+  );
+  if (sessions.some(isUp)) return { sessions, made, failures };
+  try {
+    await endSessions(made);
+    await deleteUnusedRecords(target);
+    if (claimed) {
+      await dropReferences(scsiId, target.iqn);
+      dropTarget(scsiId, target.iqn);
+    }
+  } catch (error) {
+    // The claim stays, so that the release of the LUN ends the sessions.
+    log('warning', (error as Error).message);
+  }
+  throw toLoginError(failures);
 }
 
 /** The result of the login over one portal. */

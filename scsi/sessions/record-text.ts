@@ -44,27 +44,46 @@ export function editRecord(text: string, fields: RecordFields, ours: boolean): s
   return `${lines.join('\n')}\n`;
 }
 
-/**
- * Seconds after which I/O to a lost session fails. -1 means never, because gfs2 withdraws after an I/O error
- * and the host must be reset.
- */
-export const replacementTimeout = -1;
+const replacementTimeout = 'node.session.timeo.replacement_timeout';
+
+/** I/O to a lost session never fails, because gfs2 withdraws after an I/O error and the host must be reset. */
+const endlessWait: RecordFields = { [replacementTimeout]: '-1' };
 
 /** Seconds for one login attempt. */
 export const loginTimeout = 15;
 
 /**
- * The fields that every record of a target's portal needs. They include all fields of authentication, because
- * open-iscsi would use an outdated user even with authmethod None.
+ * The fields for the record of a target's portal.
+ *
+ * A record that sm may use keeps its timeout, because sm would take ours for the admin's choice. It scans all LUNs, because
+ * sm neither logs in nor scans if it finds a session. Otherwise the kernel gets only the SR's LUN, because the target may
+ * have hundreds.
  */
-export function fieldsFor({ chap, mutualChap }: Pick<KernelTarget, 'chap' | 'mutualChap'>): RecordFields {
+export function fieldsFor(
+  target: Pick<KernelTarget, 'chap' | 'mutualChap'>,
+  { ours, shared }: { readonly ours: boolean; readonly shared: boolean },
+): RecordFields {
+  return {
+    ...loginFields(target),
+    ...(shared ? {} : endlessWait),
+    ...(ours ? { ...noLoginAtBoot, 'node.session.scan': shared ? 'auto' : 'manual' } : {}),
+  };
+}
+
+/** The fields that make a record of an earlier version fit for sm; undefined if it needs none. */
+export function fieldsForSharing(text: string): RecordFields | undefined {
+  if (!text.split('\n').includes(`${replacementTimeout} = -1`)) return undefined;
+  return { [replacementTimeout]: '120', 'node.session.scan': 'auto' };
+}
+
+/** All fields of authentication are set, because open-iscsi would use an outdated user even with authmethod None. */
+function loginFields({ chap, mutualChap }: Pick<KernelTarget, 'chap' | 'mutualChap'>): RecordFields {
   return {
     'node.session.auth.authmethod': chap === undefined ? 'None' : 'CHAP',
     'node.session.auth.username': chap?.user,
     'node.session.auth.password': chap?.secret,
     'node.session.auth.username_in': mutualChap?.user,
     'node.session.auth.password_in': mutualChap?.secret,
-    'node.session.timeo.replacement_timeout': String(replacementTimeout),
     // Reconnect without a limit.
     'node.session.reopen_max': '0',
     // More than one would make several sessions over one portal.
@@ -76,12 +95,7 @@ export function fieldsFor({ chap, mutualChap }: Pick<KernelTarget, 'chap' | 'mut
   };
 }
 
-/**
- * More fields for the records that this plugin makes. No login uses them at boot. The kernel gets only the
- * SR's LUN, because the target may have hundreds of LUNs.
- */
-export const ownFields: RecordFields = {
-  'node.session.scan': 'manual',
+const noLoginAtBoot: RecordFields = {
   'node.startup': 'manual',
   'node.conn[0].startup': 'manual',
 };

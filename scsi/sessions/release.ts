@@ -5,20 +5,24 @@ import { writeToKernel } from '../disks/host-command.ts';
 import { flushMap, mapOf, mapOver, removeQueueing } from '../disks/multipath.ts';
 import { unitFile } from '../disks/sysfs.ts';
 import { type OpenDevices, readOpenDevices, usesOf } from '../disks/users.ts';
+import { setRecoveryTimeout } from './block-device.ts';
 import { dropClaim, isClaimed, wasMadeFor } from './claims.ts';
-import { findRecord } from './database.ts';
 import { withTargets } from './locks.ts';
 import { deleteStaleRecords, endSessions } from './logout.ts';
 import type { Path, Session } from './model.ts';
 import { isUsable, pathsOver } from './paths.ts';
 import { waitForLogins } from './pending.ts';
 import { sessionsOf } from './sessions.ts';
+import { isSmCalling, withSmPaused } from './sm-calls.ts';
+import { dropReferences, isReferenced, isReferencedBySm } from './sm-references.ts';
 import { readDisks } from './sysfs.ts';
 
 /** Milliseconds to wait for a pending login, because its session would otherwise remain. */
 const pendingLoginTimeout = 30_000;
 /** Milliseconds for the kernel to delete a disk, including a flush of its cache. */
 const deletionTimeout = 10_000;
+/** Seconds for which sm lets I/O wait for a lost session, without multipath. */
+const smRecoveryTimeout = 144;
 
 /**
  * Disconnects a LUN that is no longer in use: removes its multipath map and its disks, ends its sessions, and
@@ -26,10 +30,9 @@ const deletionTimeout = 10_000;
  *
  * A session stays in these cases:
  *
- * - Another SR needs its target.
+ * - Another SR needs its target, also one of sm.
  * - Another LUN of the session is in use.
- * - Another program made its record.
- * - The session existed before an SR needed it.
+ * - Another program than sm made the session or its record.
  *
  * @throws PluginError `DeviceInUse` with the users of the LUN, `MultipathFailed`, `SessionInUse`,
  * `LogoutFailed`.
@@ -43,25 +46,30 @@ export async function release(iqns: readonly string[], scsiId: string): Promise<
   ]);
   removeQueueing(scsiId);
   if (map !== undefined) await flushMap(map);
-  await withTargets(iqns, async () => {
-    await waitForLogins(iqns, pendingLoginTimeout);
-    const open = readOpenDevices();
-    const ending = sessionsOf(iqns).filter(
-      (session) =>
-        findRecord(session.iqn, session)?.ours === true &&
-        wasMadeFor(scsiId, session) &&
-        isUnused(session, scsiId, open),
-    );
-    const endingIds = new Set(ending.map(({ id }) => id));
-    await flushIdleMaps(ending);
-    // The end of a session removes its disks. Delete the disks of the other sessions, because the target's
-    // next LUN would appear under their names.
-    await Promise.all(paths.filter(({ session }) => !endingIds.has(session.id)).map(deleteDisk));
-    await endSessions(ending);
-    await deleteStaleRecords(iqns);
-    // This comes last, because a repeated call needs the claim to find the LUN's sessions.
-    dropClaim(scsiId);
-  });
+  await withSmPaused(() => withTargets(iqns, () => leaveTargets(iqns, scsiId, paths)));
+}
+
+async function leaveTargets(iqns: readonly string[], scsiId: string, paths: readonly Path[]): Promise<void> {
+  await waitForLogins(iqns, pendingLoginTimeout);
+  const open = readOpenDevices();
+  const sessions = sessionsOf(iqns);
+  const ending = sessions.filter((session) => wasMadeFor(scsiId, session) && isUnused(session, scsiId, open));
+  const endingIds = new Set(ending.map(({ id }) => id));
+  await flushIdleMaps(ending);
+  // The end of a session removes its disks. Delete the disks of the other sessions, because the target's
+  // next LUN would appear under their names.
+  await Promise.all(paths.filter(({ session }) => !endingIds.has(session.id)).map(deleteDisk));
+  await endSessions(ending);
+  await deleteStaleRecords(iqns);
+  const leftToSm = sessions.filter(({ iqn }) => isReferencedBySm(iqn) && !isClaimed(iqn, scsiId));
+  await Promise.all(leftToSm.filter(({ id }) => !endingIds.has(id)).map(restoreTimeout));
+  await dropReferences(scsiId);
+  // This comes last, because a repeated call needs the claim to find the LUN's sessions.
+  dropClaim(scsiId);
+}
+
+async function restoreTimeout({ id, recoveryTimeout }: Session): Promise<void> {
+  if (recoveryTimeout < 0) await setRecoveryTimeout(id, smRecoveryTimeout);
 }
 
 /**
@@ -71,12 +79,12 @@ export async function release(iqns: readonly string[], scsiId: string): Promise<
  */
 export async function logOut(made: readonly Session[], scsiId: string): Promise<void> {
   if (made.length === 0) return;
-  await withTargets(
-    made.map(({ iqn }) => iqn),
-    async () => {
+  const iqns = made.map(({ iqn }) => iqn);
+  await withSmPaused(() =>
+    withTargets(iqns, async () => {
       const open = readOpenDevices();
       await endSessions(made.filter((session) => isUnused(session, scsiId, open)));
-    },
+    }),
   );
 }
 
@@ -93,7 +101,8 @@ function refuseInUse(scsiId: string, devices: readonly string[]): void {
 
 /** Whether no other SR and no program needs a session. */
 function isUnused(session: Session, scsiId: string, open: OpenDevices): boolean {
-  if (isClaimed(session.iqn, scsiId)) return false;
+  const { iqn } = session;
+  if (isClaimed(iqn, scsiId) || isReferenced(iqn, scsiId) || isSmCalling(iqn)) return false;
   return readDisks(session.id).every(({ name }) => usesOf(name, open).length === 0);
 }
 

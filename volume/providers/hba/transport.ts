@@ -14,6 +14,7 @@ import { obstacleOf } from '../../probe/lun-rows.ts';
 import { scsiIdProblem } from '../../probe/units.ts';
 import type { Configuration } from '../driver/index.ts';
 import type { LunConnection, OpenLun, SeenLun, Transport } from '../driver/transport.ts';
+import { loadInitiator } from '../iscsi/parts.ts';
 import { parseHbaConfig } from './config.ts';
 import { describeReplacement, examineLun } from './examine.ts';
 import { awaitLun, requireScsiId } from './find.ts';
@@ -29,7 +30,7 @@ export const hbaTransport: Transport = {
     const map = mapOf(scsiId);
     return map === undefined ? (await tryPaths(scsiId)).paths[0]?.device : `/dev/mapper/${map.name}`;
   },
-  release: async ({ scsiId }) => await restoreQueueing(scsiId),
+  release: ({ scsiId }) => release(scsiId),
   async pathsHealth({ scsiId, paths: noted = 0 }, mounted) {
     const paths = listDiskPaths(scsiId);
     const expected = Math.max(noted, paths.length);
@@ -85,6 +86,7 @@ async function inspect(configuration: Configuration): Promise<SeenLun> {
 function prepare(scsiId: string, isFirst: boolean): LunConnection {
   return {
     async open(onReached) {
+      await (await loadInitiator()).keepSessions(scsiId);
       const { paths, warnings } = await tryPaths(scsiId);
       onReached();
       const [first] = paths;
@@ -92,9 +94,14 @@ function prepare(scsiId: string, isFirst: boolean): LunConnection {
       return { paths, device: (await multipathDevice(scsiId, paths)) ?? first.device, warnings };
     },
     async undo() {
-      if (isFirst) await restoreQueueing(scsiId);
+      if (isFirst) await release(scsiId);
     },
   };
+}
+
+async function release(scsiId: string): Promise<void> {
+  await restoreQueueing(scsiId);
+  await (await loadInitiator()).leaveSessions(scsiId);
 }
 
 /**
