@@ -15,6 +15,11 @@ export interface FakeDisk {
   readonly size?: number;
   /** Of the device, such as `8:16`. */
   readonly number?: string;
+  /** The bus between PCI and the disk's adapter, such as `usb1/1-2`. */
+  readonly bus?: string;
+  /** The driver of its adapter. */
+  readonly driver?: string;
+  readonly vendor?: string;
 }
 
 /** A session with one target over one portal. */
@@ -41,7 +46,9 @@ export class FakeSys {
     const place = join(this.folder, 'block', disk.name);
     // It stays elsewhere, so that the next one gets another inode, as in the kernel.
     if (existsSync(place)) renameSync(place, mkdtempSync(join(this.folder, 'gone-')));
-    this.#addUnit(`devices/pci/host${scsiAddress.split(':', 1)[0]}/${scsiAddress}`, disk);
+    const host = `host${scsiAddress.split(':', 1)[0]}`;
+    this.#addUnit(join('devices/pci', disk.bus ?? '', host, scsiAddress), disk);
+    this.#write(`class/scsi_host/${host}/proc_name`, disk.driver ?? 'qla2xxx');
   }
 
   /** Adds a device of the device mapper on top of others. */
@@ -80,7 +87,7 @@ export class FakeSys {
 
   #addUnit(unit: string, disk: Omit<FakeDisk, 'lun'>): void {
     this.#write(`${unit}/state`, disk.state ?? 'running');
-    this.#write(`${unit}/vendor`, 'LIO-ORG ');
+    this.#write(`${unit}/vendor`, disk.vendor ?? 'LIO-ORG ');
     this.#write(`${unit}/model`, 'IBLOCK          ');
     this.#write(`${unit}/type`, '0');
     const designator = Buffer.from(`01030010${disk.naa}`, 'hex');

@@ -6,7 +6,7 @@ import { execFileSync } from 'node:child_process';
 import { mkdirSync, readFileSync, realpathSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import type { ProbeResult } from '../../src/smapi/interface.ts';
-import { FakeSys } from '../iscsi/fake-sys.ts';
+import { type FakeDisk, FakeSys } from '../iscsi/fake-sys.ts';
 import { VolumeHost } from '../support/volume-host.ts';
 import type { CallFailed } from '../support/xapi.ts';
 
@@ -24,9 +24,17 @@ export interface DiskLun {
   readonly disks: readonly string[];
 }
 
+interface LunOptions extends Pick<FakeDisk, 'size' | 'bus' | 'driver' | 'vendor'> {
+  readonly paths?: number;
+  /** The number of the adapter with the first path. */
+  readonly adapter?: number;
+}
+
 export class DiskHost {
   readonly sys = new FakeSys([]);
   readonly #host = new VolumeHost();
+  /** Where this host looks for xapi. */
+  readonly xapiSocket = join(this.#host.folder, 'xapi');
   readonly #loops: string[] = [];
   readonly #fakes = join(this.#host.folder, 'fakes');
   #count = 0;
@@ -47,7 +55,7 @@ esac
   }
 
   /** Adds a blank LUN. */
-  addLun({ size = 640 * 2 ** 20, paths = 1 } = {}): DiskLun {
+  addLun({ size = 640 * 2 ** 20, paths = 1, adapter = 1, ...more }: LunOptions = {}): DiskLun {
     this.#count += 1;
     const naa = `600a098038303053453f4630457273${String(this.#count).padStart(2, '0')}`;
     const file = join(this.#host.folder, `lun-${this.#count}`);
@@ -60,7 +68,8 @@ esac
     // Other tests free loop devices, so a later one can have a lower number.
     const disks = devices.map((device) => basename(device)).toSorted((a, b) => numberOf(a) - numberOf(b));
     for (const [path, name] of disks.entries()) {
-      this.sys.addDisk(`${path + 1}:0:0:${this.#count}`, {
+      this.sys.addDisk(`${path + adapter}:0:0:${this.#count}`, {
+        ...more,
         ...{ name, naa, size, serial: `SN-${this.#count}` },
         number: readFileSync(`/sys/block/${name}/dev`, 'utf8').trim(),
       });
@@ -80,6 +89,8 @@ esac
     const script = 'mount --bind "$1" "$2" && mount --bind "$1" "$3" && shift 3 && exec "$@"';
     return [
       ...['unshare', '--mount', 'env', `GFS2_SR_SYS_DIR=${this.sys.folder}`],
+      `GFS2_SR_XAPI_SOCKET=${this.xapiSocket}`,
+      `GFS2_SR_SM_REFERENCES_DIR=${join(this.#host.folder, 'sr-ref')}`,
       ...[`PATH=${this.#fakes}:${process.env.PATH}`, 'sh', '-c', script, 'sh'],
       ...[join(this.#fakes, 'scsi-command'), ...programs],
     ];
@@ -106,6 +117,17 @@ esac
       { configuration: { provider: 'hba', ...configuration } },
       this.#wrapper,
     );
+  }
+
+  /** Creates an SR where that must fail. */
+  async failedCreate(uuid: string, configuration: Readonly<Record<string, string>>): Promise<CallFailed> {
+    const given = {
+      uuid,
+      name: 'new',
+      description: '',
+      configuration: { provider: 'hba', ...configuration },
+    };
+    return await this.#host.failure('SR.create', given, this.#wrapper);
   }
 
   [Symbol.dispose](): void {

@@ -110,3 +110,19 @@ it('names the LUNs that there are where the chosen one is not among them', async
   expect(code).toBe('SR_BACKEND_FAILURE_107');
   expect(params.join(' ')).toContain(`it has ${lun.scsiId}`);
 });
+
+it('lists no USB or local disks, but LUNs behind the same kinds of adapters', async () => {
+  const usb = host.addLun({ bus: 'usb2/2-1/2-1:1.0', adapter: 1, driver: 'uas' });
+  host.addLun({ bus: 'ata3', adapter: 2, driver: 'ahci' });
+  host.addLun({ vendor: 'ATA     ', adapter: 3, driver: 'mpt3sas' });
+  host.addLun({ adapter: 4, driver: 'megaraid_sas' });
+  expect((await host.failedProbe({})).params.join(' ')).toContain('This host has only local disks.');
+  const sas = host.addLun({ adapter: 3, driver: 'mpt3sas' });
+  const external = host.addLun({ adapter: 5, driver: 'smartpqi', paths: 2 });
+  expect((await host.probe()).map((row) => row.configuration.ScsiId)).toEqual([sas.scsiId, external.scsiId]);
+  expect(await host.probe({ ScsiId: usb.scsiId })).toMatchObject([
+    { complete: true, extra_info: { warnings: 'It is a USB disk, so other hosts probably cannot see it.' } },
+  ]);
+  makeSrOn(usb.file, usb.scsiId, uuid);
+  expect(await host.probe()).toMatchObject([{ sr: { uuid } }, {}, {}]);
+});

@@ -53,10 +53,10 @@ function noSuchLun(luns: readonly HostLun[]): Error {
   );
 }
 
-/** @throws NumberedError 107 if this host has no LUN at all. */
-export function requireLuns(luns: readonly HostLun[]): void {
-  if (luns.length > 0) return;
-  throw new NumberedError(107, 'NoLuns', `This host has no SCSI disk. ${advice}`);
+/** The error of a host that sees no LUN of an array. */
+export function noLuns(localDisks: readonly HostLun[]): Error {
+  const what = localDisks.length === 0 ? 'no SCSI disk' : 'only local disks';
+  return new NumberedError(107, 'NoLuns', `This host has ${what}. ${advice}`);
 }
 
 const advice =

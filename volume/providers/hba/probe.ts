@@ -1,5 +1,6 @@
 /** SR.probe with `provider=hba`. */
 
+import { describeLocal } from '../../../scsi/disks/local.ts';
 import { readOpenDevices } from '../../../scsi/disks/users.ts';
 import type { ProbeResult } from '../../../src/smapi/interface.ts';
 import { extendDeviceConfig } from '../../config/device-config.ts';
@@ -9,7 +10,7 @@ import { scsiIdProblem } from '../../probe/units.ts';
 import type { Configuration } from '../driver/index.ts';
 import { parseHbaConfig } from './config.ts';
 import { type ExaminedLun, examineLun } from './examine.ts';
-import { findLun, requireLuns } from './find.ts';
+import { findLun, noLuns } from './find.ts';
 import { type HostLun, listLuns } from './luns.ts';
 
 /** How many LUNs are read at once. Each takes one or two processes. */
@@ -17,18 +18,19 @@ const atOnce = 8;
 
 /**
  * Answers a row for each LUN of this host, or the rows of one LUN if the device-config has a SCSI id. Writes
- * nothing.
+ * nothing. The list omits local disks, unless they carry an SR.
  *
  * @throws NumberedError 107 if there is no such LUN, or none at all.
  */
 export async function probeHost(configuration: Configuration): Promise<readonly ProbeResult[]> {
   const { scsiId } = parseHbaConfig(configuration);
   const luns = scsiId === undefined ? listLuns() : [findLun(scsiId)];
-  requireLuns(luns);
   const open = readOpenDevices();
   const inTurn = limiter(atOnce);
   const examined = await Promise.all(luns.map((lun) => inTurn(() => examineLun(lun, open))));
-  return examined.flatMap((each) => rowsOf(configuration, each, scsiId !== undefined));
+  const rows = examined.flatMap((each) => rowsOf(configuration, each, scsiId !== undefined));
+  if (rows.length === 0) throw noLuns(luns);
+  return rows;
 }
 
 function rowsOf(
@@ -45,7 +47,10 @@ function rowsOf(
     problem,
     info: infoOf(lun),
   };
-  return lunRows(extendDeviceConfig(configuration, extended), shown, { warnings: [], chosen });
+  const local = describeLocal(lun.disks);
+  const warnings = local === undefined ? [] : [`It is ${local}, so other hosts probably cannot see it`];
+  const rows = lunRows(extendDeviceConfig(configuration, extended), shown, { warnings, chosen });
+  return rows.filter(({ sr }) => local === undefined || chosen || sr !== undefined);
 }
 
 /**
