@@ -209,6 +209,11 @@ export const commands: Readonly<Record<string, Command>> = {
     ],
     run: async (args, terminal) => (await import('./sr/adopt.ts')).adopt(args, terminal),
   },
+  'sr announce': {
+    usage: '',
+    summary: 'Tell sm which LUNs and iSCSI sessions the SRs use. Each attach and each upgrade does this.',
+    run: async (args) => (await import('./sr/announce.ts')).announce(args),
+  },
   'volume ls': {
     usage: '[SR] [--json]',
     summary: 'List the volumes of attached SRs, with their space',

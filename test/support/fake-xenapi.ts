@@ -10,6 +10,29 @@ export interface FakeXenApi extends AsyncDisposable {
   readonly updatedSrs: readonly string[];
 }
 
+/** The record of an SR, with the records of its disks. */
+export interface FakeSr {
+  readonly uuid: string;
+  readonly name_label: string;
+  readonly type: string;
+  readonly sm_config: Record<string, string>;
+  readonly disks?: readonly object[];
+}
+
+/** Answers the calls about records of SRs; undefined for other calls. */
+function answerSrs(srs: Readonly<Record<string, FakeSr>>, { method, params }: Request): unknown {
+  const [, subject = '', key = '', value = ''] = params.map(String);
+  const sr = srs[/OpaqueRef:[^"]+/.exec(subject)?.[0] ?? ''];
+  if (method === 'SR.get_all_records') return { result: srs };
+  if (sr === undefined) return undefined;
+  if (method === 'VDI.get_all_records_where') return { result: { ...sr.disks } };
+  if (method === 'SR.remove_from_sm_config') delete sr.sm_config[key];
+  else if (method !== 'SR.add_to_sm_config') return undefined;
+  else if (key in sr.sm_config) return failure('MAP_DUPLICATE_KEY', 'SR', 'sm_config', subject, key);
+  else sr.sm_config[key] = value;
+  return { result: '' };
+}
+
 interface Request {
   readonly method: string;
   readonly params: readonly unknown[];
@@ -21,12 +44,14 @@ interface Request {
  * @param secrets their values by their uuids; both sides add to them.
  * @param disks by their uuids whether they are plugged to the control domain.
  * @param pbds records by their references; a test may add to them.
+ * @param srs records by their references; calls change their `sm_config`.
  */
 export async function serveFakeXenApi(
   socket: string,
   secrets: Map<string, string>,
   disks: ReadonlyMap<string, boolean> = new Map(),
   pbds: Readonly<Record<string, object>> = {},
+  srs: Readonly<Record<string, FakeSr>> = {},
 ): Promise<FakeXenApi> {
   const sessions = new Set<string>();
   const updatedSrs: string[] = [];
@@ -66,7 +91,9 @@ export async function serveFakeXenApi(
   };
   const server = createServer((request, response) => {
     void text(request).then((body) => {
-      response.end(JSON.stringify({ jsonrpc: '2.0', id: 1, ...(answer(JSON.parse(body)) as object) }));
+      const call: Request = JSON.parse(body);
+      const answered = (answerSrs(srs, call) ?? answer(call)) as object;
+      response.end(JSON.stringify({ jsonrpc: '2.0', id: 1, ...answered }));
     });
   });
   await new Promise<void>((resolve) => server.listen(socket, resolve));

@@ -1,5 +1,7 @@
+import { log } from '../../src/posix/log.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
 import type { Handler } from '../../src/smapi/interface.ts';
+import { messageOf } from '../../src/text/error-message.ts';
 import { isUuid } from '../../src/uuid.ts';
 import { findAttached } from '../attached/attached.ts';
 import { recordAttached } from '../attached/record.ts';
@@ -16,9 +18,8 @@ import { loadProvider } from '../providers/index.ts';
  * `SecretUnknown`, `NotSupported`.
  */
 export const attach: Handler<'SR.attach'> = async (parameters) => {
-  const configuration = await revealSecrets(parameters.configuration, {
-    isForBoot: parameters.dbg === 'static-vdis',
-  });
+  const isForBoot = parameters.dbg === 'static-vdis';
+  const configuration = await revealSecrets(parameters.configuration, { isForBoot });
   const { provider } = parseDeviceConfig(configuration);
   logUnknownKeys(configuration);
   const loaded = await loadProvider(provider);
@@ -40,5 +41,14 @@ export const attach: Handler<'SR.attach'> = async (parameters) => {
   recordAttached(sr);
   const { backUpAttached } = await import('../store/backup-due.ts');
   await backUpAttached(sr);
+  if (!isForBoot) await tellSm();
   return sr.uuid;
 };
+
+/** A failure is only logged, because the SR works, and the next attach on any host repeats this. */
+async function tellSm(): Promise<void> {
+  const { announceLuns } = await import('../xapi/announce-luns.ts');
+  await announceLuns().catch((error: unknown) => {
+    log('warning', `sm was not told which LUNs the SRs use: ${messageOf(error)}`);
+  });
+}

@@ -20,6 +20,7 @@ import { withLunLock } from './lun-lock.ts';
 import { clearTraces, discard, makeFilesystem } from './mkfs.ts';
 import { mountSr, unmountSr } from './mount.ts';
 import { findMount, mountPath } from './mounts.ts';
+import { refuseLunOfOtherSr } from './other-srs.ts';
 import { loadCluster } from './parts.ts';
 import { releaseStaleUses } from './stale-uses.ts';
 import { transportFor } from './transports.ts';
@@ -37,6 +38,7 @@ export async function createSr(configuration: Configuration, identity: NewSr): P
   const transport = await transportFor(configuration);
   const scsiId = await transport.scsiIdOf(configuration);
   waitsFor('the LUN and its cluster', limit);
+  await refuseLunOfOtherSr(scsiId, identity.uuid);
   const { requireCluster } = await loadCluster();
   const cluster = await requireCluster();
   return await withLunLock(scsiId, async () => {
@@ -57,7 +59,8 @@ export async function createSr(configuration: Configuration, identity: NewSr): P
       await refuseIfUsedHere(transport, scsiId);
       await make(seen, cluster.name, identity, admission === 'take-over');
     }
-    return seen.configuration;
+    // sm and its clients know only this spelling.
+    return { ...seen.configuration, SCSIid: scsiId };
   });
 }
 

@@ -17,6 +17,7 @@ import { findLunUse } from './lun-use.ts';
 import { copyToLabel, listSharers } from './membership.ts';
 import { storageMetrics } from './metrics.ts';
 import { findMount, mountPath } from './mounts.ts';
+import { markLunsOfSrs } from './other-srs.ts';
 import { providerOf, transportFor } from './transports.ts';
 
 /** The driver of all providers that use LUNs. */
@@ -31,7 +32,8 @@ export const lunProvider: Provider = {
   metrics: storageMetrics,
   listSharers,
   renamed,
-  probe: async (configuration) => await (await transportFor(configuration)).probe(configuration),
+  probe: async (configuration) =>
+    await markLunsOfSrs(await (await transportFor(configuration)).probe(configuration)),
   grow: async (sr) => await (await import('./grow.ts')).growSr(sr),
   findOwner: async (configuration) => await (await import('./adopt.ts')).findOwner(configuration),
   adopt: async (configuration) => await (await import('./adopt.ts')).adoptSr(configuration),
