@@ -48,6 +48,8 @@ describe('Plugin.query', () => {
     expect(answer).toMatchObject({
       plugin: 'gfs2',
       required_api_version: '5.0',
+      // Without it, XenCenter refuses disks above 2 TiB.
+      features: expect.arrayContaining(['LARGE_VDI']),
       required_cluster_stack: ['corosync'],
       supported_image_formats: hasBlktap ? ['raw', 'qcow2', 'vhd'] : ['raw', 'qcow2'],
       version: (

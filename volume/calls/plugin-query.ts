@@ -8,8 +8,8 @@ import { canResizeOnline } from '../xapi/resize-online.ts';
 
 /**
  * The features of our SRs for xapi (smint.ml of xen-api). xapi-storage-script derives most features from the entry
- * files of calls. The others are: read-only activation, sparse images, and attaching at boot without xapi. The
- * statefile of HA needs the last one.
+ * files of calls. The others are: read-only activation, attaching at boot without xapi for the statefile of HA,
+ * sparse images, and disks above 2 TiB. xapi shows a new feature only after all hosts of the pool have declared it.
  *
  * VDI_REVERT is missing on purpose, so xapi clones the snapshots when it reverts a VM. With this feature, the revert
  * would fail if a disk of the VM was deleted, and a detached disk would stay detached (revert_vbds in
@@ -35,6 +35,7 @@ const features = [
   'VDI_ACTIVATE_READONLY',
   'VDI_ATTACH_OFFLINE',
   'THIN_PROVISIONING',
+  'LARGE_VDI',
 ];
 
 /** `Plugin.query`: describes this plugin and the features of this installation. */
