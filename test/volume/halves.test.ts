@@ -97,7 +97,7 @@ it('what an earlier move of the disk has left is no part of it', async () => {
 it('no VM starts with one alone', async () => {
   await host.call('Volume.destroy', { sr, key: copied.key });
   const refused = await disks.failure('Datapath.activate', { uri: await uriOf(disk), domain: '7' });
-  expect(refused.params).toEqual(['DiskIncomplete', expect.stringContaining('Use the original disk')]);
+  expect(refused.params).toEqual(['DiskIncomplete', expect.stringContaining('Keep this disk')]);
 });
 
 it('they are one disk like any other once Volume.compose has succeeded', async () => {

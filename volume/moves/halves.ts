@@ -87,7 +87,7 @@ export async function completeDisk(named: NamedDisk, move: string): Promise<void
   } catch (error) {
     throw new PluginError(
       'DiskIncomplete',
-      `The disk of the image ${named.path} is incomplete: its older data could not be merged after the migration (${error instanceof Error ? error.message : error}). Use the original disk, and migrate it again.`,
+      `The disk of the image ${named.path} is incomplete: its older data could not be merged after the migration (${error instanceof Error ? error.message : error}). Keep this disk, because only it has the VM's writes since the migration. Fix the cause, and start the VM again. If the older data is lost, use the original disk or a backup.`,
       { cause: error },
     );
   }
