@@ -3,7 +3,7 @@ import { messageOf } from '../../src/text/error-message.ts';
 import type { AttachedSr } from '../../volume/attached/attached.ts';
 import { withoutEmptySnapshots } from '../../volume/import/form-trees.ts';
 import { importTree } from '../../volume/import/import-tree.ts';
-import { type ImportPlan, listMissing, planImport } from '../../volume/import/plan.ts';
+import { type ImportPlan, listMissing, planImport, recordNewStates } from '../../volume/import/plan.ts';
 import { takeTurn, tryTurn } from '../../volume/import/turn.ts';
 import { type Progress, runAsTask } from '../../volume/tasks/run.ts';
 import { UsageError } from '../command/index.ts';
@@ -43,6 +43,7 @@ export async function importDisks(args: readonly string[], terminal: Terminal): 
     return;
   }
   if (obstacles.length > 0) throw new Error(obstacles.join(' '));
+  await recordNewStates(sr, plan);
   const failures = await importTrees(place, sr, plan, terminal);
   const missing = await listMissing(place, sr, plan, failures);
   if (missing.length === 0) return;

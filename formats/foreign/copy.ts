@@ -91,6 +91,29 @@ export async function checkCopy(
 }
 
 /**
+ * Whether a disk has the same content as an image of this plugin, each with its parents. A VM can start on the image meanwhile.
+ *
+ * @param chain from the disk's image to the root.
+ * @throws as openImage and qemuImg.
+ */
+export async function hasSameContent(
+  chain: readonly ForeignImage[],
+  file: string,
+  format: ImageFormat,
+): Promise<boolean> {
+  using opened = new DisposableStack();
+  let source: BlockNode | undefined;
+  for (let index = chain.length - 1; index >= 0; index -= 1) {
+    const { alone } = opened.use(await openImage(chain.slice(index)));
+    source = source === undefined ? alone : { ...alone, backing: source };
+  }
+  if (source === undefined) throw new RangeError('There is no image to be compared.');
+  const copy = { driver: format, file: fileNode(file), 'force-share': true };
+  const options = { timeout: limit, expect: [0, 1], diesWithUs: true };
+  return (await qemuImg(['compare', toName(source), toName(copy)], file, options)).exitCode === 0;
+}
+
+/**
  * Opens an image to be copied.
  *
  * @param chain from the image to the root.

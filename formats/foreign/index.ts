@@ -12,11 +12,13 @@ export {
   checkCopy,
   copyImage,
   type EmptyImage,
+  hasSameContent,
   isEmptyImage,
   type OpenImage,
   openImage,
 } from './copy.ts';
 export { copySourceOf } from './data-size.ts';
+export { SourceDigests } from './digest.ts';
 export { type ForeignImage, type ForeignImages, nameOfImage } from './image.ts';
 export { SourceStates, waitForNewTimestamps } from './state.ts';
 export type { Activation } from './volume-group.ts';

@@ -9,9 +9,11 @@ import {
   rmSync,
   symlinkSync,
   truncateSync,
+  utimesSync,
   writeFileSync,
 } from 'node:fs';
 import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
 import { describe, expect, it } from 'vitest';
 import type { Volume } from '../../src/smapi/interface.ts';
 import { serveFakePool } from '../pool/fake-pool.ts';
@@ -145,6 +147,7 @@ it('a repeated import brings what is missing, and names what was written since',
   expect(again.exitCode).toBe(1);
   const [, missing = ''] = again.stdout.split('Not on the SR');
   expect(missing).toContain(`${disk}: it was written on the old SR since it was imported`);
+  expect(missing).toContain(`Keep the volume ${before.get(disk)?.key}: it may have newer data`);
   for (const name of [root, middle, clone, added]) expect(missing).not.toContain(`${name}:`);
   const volumes = await volumesOf(host);
   expect([...volumes.keys()].sort()).toEqual([root, middle, disk, clone, added].sort());
@@ -158,6 +161,54 @@ it('a repeated import brings what is missing, and names what was written since',
   expect(await importFrom(host, folder)).toMatchObject({ exitCode: 0 });
   const renewed = (await volumesOf(host)).get(disk) as Volume;
   expect(read(renewed).equals(readQcow2(join(folder, `${disk}.qcow2`)))).toBe(true);
+});
+
+describe.each([
+  ['this version', []],
+  ['a version without digests', ['import-source-digest']],
+  ['a version without states', ['import-source-digest', 'import-source-state']],
+])('a disk that %s has imported', (_name, unknownKeys) => {
+  async function importDisk() {
+    const { host, folder } = await makeHost();
+    const [, , disk = ''] = makeQcow2Tree(folder);
+    expect(await importFrom(host, folder)).toMatchObject({ exitCode: 0 });
+    const volumes = await volumesOf(host);
+    for (const { key } of volumes.values()) {
+      for (const k of unknownKeys) await host.call('Volume.unset', { sr: host.uuid, key, k });
+    }
+    const source = join(folder, `${disk}.qcow2`);
+    const copy = fileURLToPath(volumes.get(disk)?.uri[0]?.replace(/^\w+\+/, '') ?? '');
+    return {
+      source,
+      touch: () => utimesSync(source, new Date(), new Date()),
+      runVm: () => qemuIo(copy, 'write -P 9 0 64k'),
+      again: () => importFrom(host, folder),
+      [Symbol.dispose]: () => host[Symbol.dispose](),
+    };
+  }
+
+  it('is there after its VM has written, and stays if the source may differ', async () => {
+    using disk = await importDisk();
+    disk.runVm();
+    expect(await disk.again()).toMatchObject({ exitCode: 0 });
+    disk.touch();
+    // Only a digest can tell this from a write.
+    expect(await disk.again()).toMatchObject({ exitCode: unknownKeys.length === 0 ? 0 : 1 });
+    qemuIo(disk.source, 'write -P 8 1088k 4k');
+    const { exitCode, stdout } = await disk.again();
+    expect(exitCode).toBe(1);
+    expect(stdout).toMatch(/written on the old SR since it was imported\. Keep the volume/);
+    expect(stdout).not.toContain('destroy');
+  });
+
+  it('is there after the old SR has coalesced its images, and is known from then on', async () => {
+    using disk = await importDisk();
+    execFileSync('qemu-img', ['rebase', '-f', 'qcow2', '-b', '', disk.source]);
+    expect(await disk.again()).toMatchObject({ exitCode: 0 });
+    disk.runVm();
+    disk.touch();
+    expect(await disk.again()).toMatchObject({ exitCode: 0 });
+  });
 });
 
 it('two imports at once leave each disk there once', async () => {
@@ -537,6 +588,15 @@ it('VHD images on parents in any folder become disks, byte for byte', async () =
   }
   const copy = read(volumes.get('of QEMU') as Volume);
   expect(copy.subarray(3 * MiB, 4 * MiB).equals(Buffer.alloc(MiB, 5))).toBe(true);
+
+  // Without a digest, the whole chain is compared with the volume.
+  await host.call('Volume.unset', {
+    sr: host.uuid,
+    key: volumes.get(disk)?.key ?? '',
+    k: 'import-source-digest',
+  });
+  utimesSync(fileOf(root), new Date(), new Date());
+  expect(await importFrom(host, folder)).toMatchObject({ exitCode: 0 });
 
   // Another image by the parent's name is not that parent.
   make(middle, { uuid: crypto.randomUUID(), path: fileOf(root) }, [[0, 1, 9]]);

@@ -9,6 +9,7 @@ import {
   isEmptyImage,
   type OpenImage,
   openImage,
+  SourceDigests,
   SourceStates,
   waitForNewTimestamps,
 } from '../../formats/foreign/index.ts';
@@ -38,7 +39,7 @@ import { type Catalog, changeCatalog } from '../store/catalog.ts';
 import type { Progress } from '../tasks/run.ts';
 import { roundSize } from '../volumes/size.ts';
 import { chainOf, type ImportTree, type NewVolume } from './form-trees.ts';
-import { stateKey } from './import-state.ts';
+import { sourceKeys } from './import-state.ts';
 
 /** A new image for the data of an image of the old SR. */
 interface Copy {
@@ -65,17 +66,22 @@ export async function importTree(
   using locks = new ImageLocks(sr);
   await waitForNewTimestamps(tree.images);
   const before = new SourceStates();
-  const volumes: NewVolume[] = [];
-  for (const volume of tree.volumes) {
-    const state = await before.read(volume.chain);
-    volumes.push({ ...volume, keys: { ...volume.keys, [stateKey]: state } });
-  }
+  for (const { chain } of tree.volumes) await before.read(chain);
   await before.requireUnchanged();
   const copies = await makeCopies(sr, locks, tree, needs);
   try {
+    const digests = new SourceDigests();
     await keepHeadroom(sr.path, progress.signal, (signal) =>
-      fillCopies(sr, locks, copies, { ...progress, signal }),
+      fillCopies(sr, locks, copies, digests, { ...progress, signal }),
     );
+    const volumes: NewVolume[] = [];
+    for (const volume of tree.volumes) {
+      const keys = sourceKeys(
+        await before.read(volume.chain),
+        await digests.read(volume.chain, progress.signal),
+      );
+      volumes.push({ ...volume, keys: { ...volume.keys, ...keys } });
+    }
     await before.requireUnchanged();
     await changeCatalog(sr, (catalog) => addRows(catalog, sr.path, volumes, copies));
   } catch (error) {
@@ -146,6 +152,7 @@ async function fillCopies(
   sr: AttachedSr,
   locks: ImageLocks,
   copies: readonly Copy[],
+  digests: SourceDigests,
   { signal, report }: Progress,
 ): Promise<void> {
   const sources = new Map(copies.map(({ source }) => [source.file, source]));
@@ -172,7 +179,9 @@ async function fillCopies(
         signal: stop,
         report: reportOf('copied', source),
       });
-      finished = finishCopy(opened, target, Promise.all([copied, finished]), {
+      // The digest is read during the copy, so that both can share the page cache.
+      const digested = digests.read([source], stop);
+      finished = finishCopy(opened, target, Promise.all([copied, finished, digested]), {
         signal: stop,
         report: reportOf('checked', source),
       });

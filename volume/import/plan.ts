@@ -6,19 +6,22 @@ import {
   type ForeignImages,
   type ForeignPlace,
   findWriters,
+  SourceDigests,
   SourceStates,
 } from '../../formats/foreign/index.ts';
 import { estimateByFiles, estimateCopies, sumOf } from '../../formats/tools/data-size.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
 import type { AttachedSr } from '../attached/attached.ts';
 import { findCbtMetadata } from '../catalog/cbt-metadata.ts';
-import { findVolume } from '../catalog/volumes.ts';
+import { inTransaction } from '../catalog/database.ts';
+import { listChain } from '../catalog/images.ts';
+import { findVolume, hasVolume, setKey } from '../catalog/volumes.ts';
 import { describeShortage, findCopySpace } from '../images/headroom.ts';
-import { catalogFile } from '../layout/sr-folder.ts';
-import { readCatalog } from '../store/catalog.ts';
+import { catalogFile, imageFile } from '../layout/sr-folder.ts';
+import { changeCatalog, readCatalog } from '../store/catalog.ts';
 import { readDisksOfXapi } from './disks-of-xapi.ts';
 import { formImportTrees, type ImportTree, type NewVolume, type Refused, reduceTree } from './form-trees.ts';
-import { compareWithSource, type Imported, type ImportState, stateKey } from './import-state.ts';
+import { type Comparison, compareWithSource, type Imported, type ImportState } from './import-state.ts';
 
 /** The plan of an import. */
 export interface ImportPlan {
@@ -26,6 +29,8 @@ export interface ImportPlan {
   readonly trees: readonly ImportTree[];
   /** The state of each volume in the SR, by its key. */
   readonly importStates: ReadonlyMap<string, ImportState>;
+  /** The comparisons of the volumes that the SR already has, by their keys. */
+  readonly comparisons: ReadonlyMap<string, Comparison>;
   /** The trees with the missing volumes. */
   readonly toImport: readonly ImportTree[];
   readonly refused: readonly Refused[];
@@ -46,7 +51,7 @@ export async function planImport(
   options: SurveyOptions,
 ): Promise<ImportPlan> {
   if (place.notesWrites) refuseOwnSr(place.name);
-  const { found, plugged, trees, refused, importStates } = await survey(place, sr, options);
+  const { found, plugged, trees, refused, importStates, comparisons } = await survey(place, sr, options);
   const toImport = trees.flatMap(
     (tree) => reduceTree(tree, ({ key }) => importStates.get(key) === 'missing') ?? [],
   );
@@ -57,7 +62,7 @@ export async function planImport(
     options.isThorough && plugged.length === 0,
   );
   const obstacles = toImport.length === 0 ? [] : [...findUses(found, plugged), ...shortage];
-  return { trees, importStates, toImport, refused, needs, obstacles };
+  return { trees, importStates, comparisons, toImport, refused, needs, obstacles };
 }
 
 /** An import of an SR of this plugin would lose the names of its disks, because they are in its catalog. It could also copy unused images. */
@@ -78,7 +83,7 @@ export interface SurveyOptions {
   readonly hasTurn: boolean;
 }
 
-interface Survey extends Pick<ImportPlan, 'trees' | 'refused' | 'importStates'> {
+interface Survey extends Pick<ImportPlan, 'trees' | 'refused' | 'importStates' | 'comparisons'> {
   readonly found: ForeignImages;
   /** The names of SRs that are still plugged. */
   readonly plugged: readonly string[];
@@ -87,12 +92,14 @@ interface Survey extends Pick<ImportPlan, 'trees' | 'refused' | 'importStates'> 
 /**
  * Compares the disks in a place with those in an SR.
  *
+ * @param earlier its comparisons still count for unchanged sources.
  * @throws as the place's find, readDisksOfXapi and readCatalog.
  */
 async function survey(
   place: ForeignPlace,
   sr: AttachedSr,
   { isThorough, hasTurn }: SurveyOptions,
+  earlier?: ImportPlan,
 ): Promise<Survey> {
   const first = await place.find(hasTurn ? 'unless-used' : 'none');
   const { disks, plugged } = await readDisksOfXapi(first.images.map(({ name }) => name));
@@ -102,11 +109,28 @@ async function survey(
   const volumes = trees.flatMap((tree) => tree.volumes);
   const imported = await findImported(sr, volumes);
   const known = volumes.filter(({ key }) => imported.has(key));
-  const states = place.notesWrites || readsData ? await readStates(place, known) : new Map<string, string>();
+  const comparisons = new Map<string, Comparison>();
+  const [states, digests] = [new SourceStates(), new SourceDigests()];
+  const readsStates = place.notesWrites || readsData;
+  const compareAll = async (): Promise<void> => {
+    for (const volume of volumes) {
+      const copy = imported.get(volume.key);
+      if (copy === undefined) continue;
+      const state = readsStates ? await states.read(volume.chain) : undefined;
+      const before = earlier?.comparisons.get(volume.key);
+      const isKnown = before !== undefined && before.state === state;
+      comparisons.set(
+        volume.key,
+        isKnown ? before : await compareWithSource(sr, volume, copy, state, digests),
+      );
+    }
+  };
+  const images = [...new Set(known.flatMap(({ chain }) => chain))];
+  await (readsStates ? place.whileReadable(images, compareAll) : compareAll());
   const importStates = new Map(
-    volumes.map(({ key }) => [key, compareWithSource(imported.get(key), states.get(key))]),
+    volumes.map(({ key }) => [key, comparisons.get(key)?.importState ?? 'missing']),
   );
-  return { found, plugged, trees, refused, importStates };
+  return { found, plugged, trees, refused, importStates, comparisons };
 }
 
 /** Finds the volumes that the SR already has, by their keys. */
@@ -121,9 +145,9 @@ async function findImported(
         volumes.flatMap(({ key }) => {
           const row = findVolume(database, key);
           const { keys } = row ?? findCbtMetadata(database, key) ?? {};
-          return keys === undefined
-            ? []
-            : [[key, { state: keys[stateKey], isWithoutData: row === undefined }]];
+          const files =
+            row === undefined ? [] : listChain(database, row.image).map((image) => imageFile(sr.path, image));
+          return keys === undefined ? [] : [[key, { keys, files }]];
         }),
       ),
   );
@@ -141,7 +165,12 @@ export async function listMissing(
   plan: ImportPlan,
   failures: ReadonlyMap<string, string>,
 ): Promise<readonly Refused[]> {
-  const { trees, importStates, refused } = await survey(place, sr, { isThorough: false, hasTurn: true });
+  const { trees, importStates, refused } = await survey(
+    place,
+    sr,
+    { isThorough: false, hasTurn: true },
+    plan,
+  );
   const planned = plan.trees.flatMap((tree) => tree.volumes);
   const isRefused = (disk: NewVolume): boolean => refused.some(({ name }) => name === disk.name);
   const absent = planned.filter((disk) => !importStates.has(disk.key) && !isRefused(disk));
@@ -157,9 +186,7 @@ export async function listMissing(
         return [{ name, why: failures.get(key) ?? why }];
       }
       const outdated = [now, before].find((importState) => typeof importState === 'object');
-      return outdated === undefined
-        ? []
-        : [{ name, why: `${outdated.why}. To import it again, destroy the volume ${key} first` }];
+      return outdated === undefined ? [] : [{ name, why: `${outdated.why}. ${adviceFor(key)}` }];
     });
   const removed = absent.flatMap(({ key, name }) =>
     imported.has(key) ? [] : [{ name, why: 'it was removed from the old SR during the import' }],
@@ -167,17 +194,27 @@ export async function listMissing(
   return [...missing, ...removed, ...refused];
 }
 
-async function readStates(
-  place: ForeignPlace,
-  volumes: readonly NewVolume[],
-): Promise<ReadonlyMap<string, string>> {
-  const sources = new SourceStates();
-  const states = new Map<string, string>();
-  const images = [...new Set(volumes.flatMap(({ chain }) => chain))];
-  await place.whileReadable(images, async () => {
-    for (const { key, chain } of volumes) states.set(key, await sources.read(chain));
-  });
-  return states;
+/** The import cannot know whether the VM has used the new volume, so the advice must keep that data in any case. */
+function adviceFor(key: string): string {
+  return `Keep the volume ${key}: it may have newer data of its VM. If you need the old disk too, first give the VM a clone of that volume (xe vdi-clone). Only then remove the volume, and repeat the import`;
+}
+
+/**
+ * Stores the states of sources that have new timestamps but the same data. Otherwise, the next import would read them again,
+ * and could take the VM's writes to the new volume for a difference.
+ *
+ * @throws as changeCatalog.
+ */
+export async function recordNewStates(sr: AttachedSr, { comparisons }: ImportPlan): Promise<void> {
+  for (const [key, { newKeys }] of comparisons) {
+    if (newKeys === undefined) continue;
+    await changeCatalog(sr, ({ database }) => {
+      if (!hasVolume(database, key)) return;
+      inTransaction(database, () => {
+        for (const [name, value] of Object.entries(newKeys)) setKey(database, key, name, value);
+      });
+    });
+  }
 }
 
 function findUses({ images }: ForeignImages, plugged: readonly string[]): readonly string[] {
