@@ -6,7 +6,12 @@ import { volumeUri } from '../images/uri.ts';
 import { withContentId } from './content-id.ts';
 import { contentKey } from './xapi-keys.ts';
 
-/** Converts a volume to a record of SMAPIv3. */
+/**
+ * Converts a volume to a record of SMAPIv3.
+ *
+ * It has no key `_sm_config_vhd-parent`, because clients take that for the uuid of a VDI, and our parents are no VDIs.
+ * Xen Orchestra would report broken chains, and fail to switch off changed block tracking.
+ */
 export function toVolume(sr: AttachedSr, row: VolumeRow): Volume {
   return {
     key: row.key,
