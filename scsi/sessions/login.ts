@@ -54,6 +54,8 @@ export async function logIn(target: KernelTarget, scsiId: string): Promise<Login
   checkCredentials(target);
   const initiatorName = readInitiatorName();
   return await withSmPaused(async () => {
+    // This comes first, because an unplug of sm that starts now counts the users before it needs its lock.
+    await addReferences([target.iqn, ...listSessions(target.iqn).map(({ iqn }) => iqn)], scsiId);
     await prepareInitiator();
     return await withTargets([target.iqn], () => logInLocked(target, scsiId, initiatorName));
   });
@@ -62,7 +64,6 @@ export async function logIn(target: KernelTarget, scsiId: string): Promise<Login
 async function logInLocked(target: KernelTarget, scsiId: string, initiatorName: string): Promise<Login> {
   const before = listSessions(target.iqn);
   const claimed = claimTarget(scsiId, target, before);
-  await addReferences([target.iqn, ...before.map(({ iqn }) => iqn)], scsiId);
   const logins = await Promise.all(
     distinctPortals(target).map((portal) => logInOver(target, portal, initiatorName)),
   );
