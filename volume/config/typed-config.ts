@@ -34,6 +34,9 @@ const keysOfClients = [
 /** A guess must not allow to overwrite data, or choose an SR. */
 const neverGuessed = ['force', 'sr_uuid'];
 
+/** No user types more keys, and each guess takes time. */
+const maxGuesses = 100;
+
 /** Keys of the provider iscsi. With provider=hba they show that the user expects a login. */
 const loginKeys = [
   ...['ips', 'port', 'iqns', 'target', 'targetIQN'],
@@ -46,7 +49,7 @@ const loginKeys = [
  */
 export function correctKeys(configuration: Configuration): Configuration {
   const corrected = new Map(Object.entries(configuration));
-  for (const key of unknownKeys(configuration)) {
+  for (const key of unknownKeys(configuration).slice(0, maxGuesses)) {
     const meant = nearest(key, known, key.length < 8 ? 1 : 2);
     const value = configuration[key] ?? '';
     if (meant === undefined || neverGuessed.includes(meant) || value.trim() === '') continue;
