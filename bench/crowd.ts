@@ -113,8 +113,17 @@ export async function benchCrowd(rounds: number, onDisk: string): Promise<Crowd>
 async function rest(run: string): Promise<void> {
   const bundles = new Set<string>();
   for (const { pid, bundle } of findStandby(run).takers) {
-    if (bundles.has(bundle)) process.kill(pid, 'SIGTERM');
+    if (bundles.has(bundle)) stop(pid);
     bundles.add(bundle);
   }
   await pause();
+}
+
+function stop(pid: number): void {
+  try {
+    process.kill(pid, 'SIGTERM');
+  } catch (error) {
+    // The process has ended by itself.
+    if ((error as NodeJS.ErrnoException).code !== 'ESRCH') throw error;
+  }
 }

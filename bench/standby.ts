@@ -1,5 +1,5 @@
-import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { readText } from '../src/proc.ts';
 import { findStandby } from '../test/support/standby.ts';
 
 /** For calls from their start, without a process that stands by. */
@@ -23,9 +23,13 @@ export interface StandbyMemory {
 /** @param run the folder of the host's state of this boot. */
 export function standbyMemory(run: string): StandbyMemory {
   const { keepers, takers } = findStandby(run);
-  const sizes = [...keepers, ...takers.map(({ pid }) => pid)].map((pid) => {
-    const text = readFileSync(`/proc/${pid}/smaps_rollup`, 'utf8');
-    return Number(/^Pss:\s+(\d+)/m.exec(text)?.[1]) / 1024;
-  });
-  return { processes: takers.length, memory: Math.round(sizes.reduce((sum, size) => sum + size, 0)) };
+  // A process can end at any time, and a zombie has no memory.
+  const sizesOf = (pids: readonly number[]): readonly number[] =>
+    pids.flatMap((pid) => {
+      const kibibytes = /^Pss:\s+(\d+)/m.exec(readText(`/proc/${pid}/smaps_rollup`) ?? '')?.[1];
+      return kibibytes === undefined ? [] : [Number(kibibytes) / 1024];
+    });
+  const ofTakers = sizesOf(takers.map(({ pid }) => pid));
+  const memory = [...sizesOf(keepers), ...ofTakers].reduce((sum, size) => sum + size, 0);
+  return { processes: ofTakers.length, memory: Math.round(memory) };
 }
