@@ -86,6 +86,7 @@
       "product_dir": "<(PRODUCT_DIR)",
       "sources": [
         "datapath/wait-for-space/calls.cc",
+        "datapath/wait-for-space/early-release.cc",
         "datapath/wait-for-space/native-io.cc",
         "datapath/wait-for-space/silent-servers.cc",
         "datapath/wait-for-space/waiting.cc"

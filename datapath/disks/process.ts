@@ -22,6 +22,15 @@ export function findProcess(key: string, hint?: number): number | undefined {
   return listProcesses().find((pid) => pid !== process.pid && isProcessOf(key, pid));
 }
 
+/** Whether a process of QEMU serves a disk. Reads only one descriptor of each process, because QEMU keeps its number. */
+export function hasQemuProcess(key: string): boolean {
+  const { alive } = processPaths(key);
+  const names = [alive, `${alive} (deleted)`];
+  return listProcesses().some((pid) =>
+    names.includes(linkTarget(`/proc/${pid}/fd/${aliveDescriptor}`) ?? ''),
+  );
+}
+
 /** Lists the processes that serve disks of this host, including those without a record. */
 export function listDiskProcesses(): readonly number[] {
   const folder = `${join(hostPaths.run, 'disk')}/`;
@@ -84,7 +93,8 @@ export async function killProcess(key: string, pid: number): Promise<void> {
  */
 export async function waitForExit(key: string, pid: number, timeout: number): Promise<boolean> {
   const end = performance.now() + timeout;
-  for (let wait = 1; isProcessOf(key, pid) || isExiting(pid); wait = Math.min(wait * 1.5, 20)) {
+  const hasLocks = (): boolean => isProcessOf(key, pid) || (!hasReleasedLocks(key) && isExiting(pid));
+  for (let wait = 1; hasLocks(); wait = Math.min(wait * 1.3, 20)) {
     if (performance.now() >= end) return false;
     await sleep(wait);
   }
@@ -94,6 +104,11 @@ export async function waitForExit(key: string, pid: number, timeout: number): Pr
 /** Removes the files of a disk's process after it has ended. */
 export function removeProcessFiles(key: string): void {
   rmSync(processPaths(key).folder, { recursive: true, force: true });
+}
+
+/** Whether a process has released its locks at its exit; see wait-for-space/early-release.cc. */
+function hasReleasedLocks(key: string): boolean {
+  return (statSync(processPaths(key).alive, { throwIfNoEntry: false })?.size ?? 0) > 0;
 }
 
 /** Whether a process still has running threads, although it shows no open files any more. */

@@ -19,7 +19,7 @@ import { killProcess, signalProcess, waitForExit } from '../disks/process.ts';
 import { moveDiskToScope } from '../disks/scope.ts';
 import type { LockedChain } from '../images/chain.ts';
 import { stillWaiting } from '../wait-for-space/last-writes.ts';
-import { hasWaitingWrites, waitForSpace } from '../wait-for-space/library.ts';
+import { hasWaitingWrites, releaseEarly, waitForSpace } from '../wait-for-space/library.ts';
 import {
   type BlockNode,
   blockNodes,
@@ -129,7 +129,7 @@ export async function serveNodes(key: string, served: ServedNodes, readOnly: boo
     started = await startDetached('qemu-storage-daemon', commandLine(paths, served, readOnly), {
       output,
       inherit,
-      environment: { ...keepBuffers, ...waitForSpace(paths.mayFail) },
+      environment: { ...keepBuffers, ...waitForSpace(paths.mayFail), ...releaseEarly(locks.length) },
     });
   } catch (error) {
     if (!(error instanceof Error && error.message.includes('is not installed'))) throw error;

@@ -23,6 +23,16 @@ export function waitForSpace(mayFail?: string): Readonly<Record<string, string>>
   return mayFail === undefined ? library : { ...library, GFS2_SR_MAY_FAIL: mayFail };
 }
 
+/**
+ * The environment variable that makes QEMU release its locks as soon as it has closed its images; see
+ * early-release.cc.
+ *
+ * @param locks the number of descriptors that it inherits after its file `alive`.
+ */
+export function releaseEarly(locks: number): Readonly<Record<string, string>> {
+  return { GFS2_SR_LOCKS: String(locks) };
+}
+
 /** Whether writes of a process wait for space. */
 export function hasWaitingWrites(pid: number): boolean {
   return openFiles(pid).includes(mark);

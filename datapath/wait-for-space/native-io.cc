@@ -163,6 +163,7 @@ EXPORT int io_setup(int size, void** context) {
   const int answer = Answer(syscall(SYS_io_setup, size, &done));
   if (answer < 0) return answer;
   *context = done;
+  ReleaseLocksAtExit();
   // The kernel has another kind of ring, which the process does not read directly either.
   if (done->magic != kMagic || done->incompat_features != 0) return answer;
   // The process runs at most as many requests as it asked for, and the kernel's ring has at least that size.

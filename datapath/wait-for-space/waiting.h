@@ -26,4 +26,7 @@ void PauseBetweenTries();
 // Called between two tries while any write waits, and never after EndWait. Defined in native-io.cc.
 void RemindOfWrites();
 
+// Makes a process that uses native I/O release the locks of its disk as the last step of a normal exit.
+void ReleaseLocksAtExit();
+
 #endif  // DATAPATH_WAIT_FOR_SPACE_WAITING_H_
