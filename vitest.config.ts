@@ -46,6 +46,9 @@ export default defineConfig({
     env: {
       // Each call from its start: what stands by for the next one would outlive the folders of its test.
       GFS2_SR_STANDBY: 'no',
+      // Tests of refusals and of garbage collection do not wait for guests that might migrate.
+      GFS2_SR_GUEST_WAIT_MS: '0',
+      GFS2_SR_HAND_OVER_MS: '0',
     },
   },
 });

@@ -32,7 +32,7 @@ export async function activateDisk<R extends ActivationRecord, Server>(
     if (isWatched) await ensureFreeSpaceWatcher();
     if (active === undefined) await start(driver, { disk, domain, mode }, state);
     else await join(driver, { disk, domain, mode }, state, active);
-    if (isWatched) notifyWatcher();
+    if (isWatched) notifyWatcher(disk.key);
   });
 }
 

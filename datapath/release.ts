@@ -1,3 +1,4 @@
+import { findSrImage, noteHandOver } from '../formats/locks/index.ts';
 import { faultPoint } from '../src/fault-point.ts';
 import { log } from '../src/posix/log.ts';
 import { PluginError } from '../src/smapi/errors.ts';
@@ -5,14 +6,15 @@ import { messageOf } from '../src/text/error-message.ts';
 import {
   type ActivationRecord,
   type ActivationState,
-  listRecords,
+  findRecord,
   withActivationState,
 } from './disks/activation-state.ts';
 import { requireCompleteMirrors } from './disks/copies.ts';
-import { isMove, withoutDomain } from './disks/domains.ts';
+import { isGuest, isMove, withoutDomain } from './disks/domains.ts';
 import { type ActiveDisk, type Disk, type DiskDriver, forget, reconcile } from './disks/driver.ts';
 import { isOrphaned } from './disks/orphaned.ts';
 import { findByOtherName, namedByImage } from './disks/other-names.ts';
+import { forgetRelease, noteReleased, wasReleased } from './disks/record-index.ts';
 
 /**
  * Releases a disk from a domain. After the last domain, the disk's server stops and releases the locks.
@@ -50,6 +52,7 @@ export async function detachDisk<R extends ActivationRecord, Server>(
     if (!(error instanceof PluginError && error.name === 'DeviceInUse')) throw error;
     log('warning', error.message);
   }
+  forgetRelease(disk.key);
 }
 
 /**
@@ -112,8 +115,8 @@ export async function releaseFromMoves<R extends ActivationRecord, Server>(
   driver: DiskDriver<R, Server>,
   disk: Disk,
 ): Promise<void> {
-  const found = listRecords(driver.isRecord).find(({ key }) => key === disk.key);
-  for (const move of found?.record.domains.filter(isMove) ?? []) await releaseDisk(driver, disk, move);
+  const record = findRecord(disk.key, driver.isRecord);
+  for (const move of record?.domains.filter(isMove) ?? []) await releaseDisk(driver, disk, move);
 }
 
 /** Records that no domain uses a disk any more, in case this call cannot stop it. */
@@ -123,6 +126,17 @@ function recordRelease<R extends ActivationRecord>(record: R, state: ActivationS
   } catch (error) {
     // The disk must be released even if the record cannot be written.
     log('warning', messageOf(error));
+  }
+}
+
+/** Keeps garbage collection away from a guest's disk for a moment, because the guest may be migrating. */
+function announceHandOver(path: string): void {
+  try {
+    const image = findSrImage(path, false);
+    if (image !== undefined) noteHandOver(image);
+  } catch (error) {
+    // An outdated SR has no garbage collection.
+    if (!(error instanceof PluginError && error.name === 'SROutdated')) throw error;
   }
 }
 
@@ -139,7 +153,7 @@ async function release<R extends ActivationRecord, Server>(
   const disk = { ...named, path: before?.path ?? named.path };
   const active = await reconcile(driver, disk, state, lossy);
   if (active === undefined) {
-    if (!recorded) await endUnrecorded(driver, disk, lossy);
+    if (!recorded && !wasReleased(disk.key)) await endUnrecorded(driver, disk, lossy);
     await forget(driver, disk, state);
     if (!lossy) requireCompleteMirrors(disk);
     return;
@@ -149,9 +163,11 @@ async function release<R extends ActivationRecord, Server>(
   if (domains.length === record.domains.length) return;
   if (domains.length === 0) {
     recordRelease(record, state);
+    if (!lossy && isGuest(domain) && record.mode === 'read-write') announceHandOver(record.path);
     await driver.stop(disk, server, record, lossy);
     faultPoint('deactivate.unbound');
     await forget(driver, disk, state);
+    noteReleased(disk.key);
     if (!lossy) requireCompleteMirrors(disk);
   } else {
     state.write({ ...record, domains });

@@ -28,6 +28,7 @@ import { makeHostFolder } from '../../src/own-folder.ts';
 import { listFolder } from '../../src/proc.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
 import type { FileUri } from './file-uri.ts';
+import { indexRecord, unindexRecord } from './record-index.ts';
 
 /** Milliseconds that a call waits for another call on the same image. */
 const busyTimeout = 30_000;
@@ -91,16 +92,24 @@ export async function withActivationState<T, R extends ActivationRecord>(
   const folder = join(recordsFolder(), key);
   const held = await lockFolder(folder, path, timeout);
   const file = join(folder, 'state.json');
+  let indexed: string | undefined;
   const state: ActivationState<R> = {
     read: () => readRecord(file, isOurs),
     write: (record) =>
       withStateError(() => {
+        if (record.path !== indexed) indexRecord(key, record.path);
+        indexed = record.path;
         // The name can be fixed, because only the holder of the lock writes. It replaces the file of a call
         // that died.
         writeFileSync(`${file}.new`, JSON.stringify(record), { mode: 0o600 });
         renameSync(`${file}.new`, file);
       }),
-    remove: () => rmSync(file, { force: true }),
+    remove() {
+      const recorded = state.read()?.path;
+      rmSync(file, { force: true });
+      if (recorded !== undefined) unindexRecord(key, recorded);
+      indexed = undefined;
+    },
   };
   try {
     return await work(state);
@@ -115,13 +124,23 @@ export function isRecorded(key: string): boolean {
   return existsSync(join(recordsFolder(), key, 'state.json'));
 }
 
-/** Lists the records of all disks of a datapath, with their keys. Does not wait for other calls. */
+/** The record of one disk. Does not wait for other calls. */
+export function findRecord<R extends ActivationRecord>(key: string, isOurs: RecordGuard<R>): R | undefined {
+  return readRecord(join(recordsFolder(), key, 'state.json'), isOurs);
+}
+
+/**
+ * Lists the records of all disks of a datapath, with their keys. Does not wait for other calls.
+ *
+ * @param select chooses the keys whose records are read.
+ */
 export function listRecords<R extends ActivationRecord>(
   isOurs: RecordGuard<R>,
+  select: (keys: readonly string[]) => readonly string[] = (keys) => keys,
 ): readonly { readonly key: string; readonly record: R }[] {
   // The folder does not exist before the first activation after the host's start.
-  return listFolder(recordsFolder()).flatMap((key) => {
-    const record = readRecord(join(recordsFolder(), key, 'state.json'), isOurs);
+  return select(listFolder(recordsFolder())).flatMap((key) => {
+    const record = findRecord(key, isOurs);
     return record === undefined ? [] : [{ key, record }];
   });
 }

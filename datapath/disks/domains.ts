@@ -9,6 +9,11 @@ export function isDom0(domain: string): boolean {
   return domain === '0' || domain.startsWith('u0_');
 }
 
+/** Whether a domain is a guest that exists. */
+export function isGuest(domain: string): boolean {
+  return /^[1-9]\d*$/.test(domain);
+}
+
 /** Whether a name stands for a move of xapi's, and not for a domain. */
 export function isMove(domain: string): boolean {
   return moveOf(domain) !== undefined;

@@ -12,10 +12,12 @@ export interface FileUri {
   readonly disk?: string;
   /** The ID of a move that has not completed the disk yet. */
   readonly move?: string;
+  /** The uuid that guests see, if the disk is the clone of a disk that resets at boot. */
+  readonly identity?: string;
 }
 
 /**
- * Reads `<scheme>:///<absolute path, percent-encoded>[?sharable=true][&disk=<uuid>[&move=<move>]]`.
+ * Reads `<scheme>:///<absolute path, percent-encoded>[?sharable=true][&disk=<uuid>[&move=<move>][&identity=<uuid>]]`.
  *
  * Each image has exactly one spelling, and an ambiguous URI is refused.
  *
@@ -66,12 +68,21 @@ function decodeSegment(segment: string, bad: (why: string) => PluginError): stri
 }
 
 function readQuery(query: string | undefined, bad: (why: string) => PluginError): Omit<FileUri, 'path'> {
-  const [, sharable, disk, move] =
-    /^(?:sharable=(true|false))?(?:(?:^|&)disk=([^&]*)(?:&move=([0-9a-f]+))?)?$/.exec(query ?? '') ?? [];
+  const [, sharable, disk, move, identity] =
+    /^(?:sharable=(true|false))?(?:(?:^|&)disk=([^&]*)(?:&move=([0-9a-f]+))?(?:&identity=([^&]*))?)?$/.exec(
+      query ?? '',
+    ) ?? [];
   if (query !== undefined && sharable === undefined && disk === undefined) {
     throw bad(`has the query "${query}", where only sharable=true or false, and disk=UUID may be`);
   }
   if (disk === undefined) return { sharable: sharable === 'true' };
   if (!isUuid(disk)) throw bad(`names the disk "${disk}", which is no UUID`);
-  return { sharable: sharable === 'true', disk, ...(move === undefined ? {} : { move }) };
+  if (identity !== undefined && !isUuid(identity))
+    throw bad(`has the identity "${identity}", which is no UUID`);
+  return {
+    sharable: sharable === 'true',
+    disk,
+    ...(move === undefined ? {} : { move }),
+    ...(identity === undefined ? {} : { identity }),
+  };
 }

@@ -10,6 +10,7 @@ import { basename } from 'node:path';
 import { waitsFor } from '../../src/call/deadline.ts';
 import { type ActivationRecord, diskKey, isRecorded, listRecords } from './activation-state.ts';
 import type { Disk, DiskDriver } from './driver.ts';
+import { keysOfImage } from './record-index.ts';
 
 /**
  * The disk under the key by which this host has it active.
@@ -23,7 +24,9 @@ export function findByOtherName<R extends ActivationRecord, Server>(
   domain: string,
 ): Disk | undefined {
   if (isRecorded(disk.key)) return undefined;
-  const found = listRecords(isRecord).filter(({ record }) => isSameDisk(record, disk));
+  const found = listRecords(isRecord, (keys) => keysOfImage(keys, disk.path)).filter(({ record }) =>
+    isSameDisk(record, disk),
+  );
   const { key, record } = found.find((each) => each.record.domains.includes(domain)) ?? found[0] ?? {};
   return key === undefined || record === undefined ? undefined : { ...disk, key, path: record.path };
 }

@@ -6,6 +6,7 @@ import { waitsFor } from '../../src/call/deadline.ts';
 import { ownNode } from '../../src/commands/own-node.ts';
 import { hostPaths } from '../../src/host-paths.ts';
 import { lock } from '../../src/locks/flock.ts';
+import { makeHostFolder } from '../../src/own-folder.ts';
 import { readText } from '../../src/proc.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
 import { isFreeSpaceWatched, openWatchFile, watchPaths } from './paths.ts';
@@ -60,8 +61,10 @@ export async function restoreFreeSpaceWatcher(): Promise<void> {
 }
 
 /** Tells the watcher of a new disk, which has a record. */
-export function notifyWatcher(): void {
-  const { told } = watchPaths();
+export function notifyWatcher(key: string): void {
+  const { told, newDisks } = watchPaths();
+  makeHostFolder(newDisks);
+  closeSync(openWatchFile(join(newDisks, key)));
   const fd = openWatchFile(told);
   try {
     // An event needs a change, so a byte is written.

@@ -3,6 +3,7 @@
  *
  *   watcher  locked exclusively by the watcher while it runs; contains its process ID
  *   gate     locked by a call that makes sure that a watcher runs, and by a watcher that decides to stop
+ *   new/KEY  names a new disk, so that the watcher need not read the records of all others
  *   told     written when there is a new disk, so that the watcher sees the disk at once
  *   log      the output of the watcher, which is empty unless it failed
  */
@@ -18,6 +19,7 @@ export interface WatchPaths {
   readonly watcher: string;
   readonly gate: string;
   readonly told: string;
+  readonly newDisks: string;
   readonly log: string;
 }
 
@@ -28,6 +30,7 @@ export function watchPaths(): WatchPaths {
     watcher: join(folder, 'watcher'),
     gate: join(folder, 'gate'),
     told: join(folder, 'told'),
+    newDisks: join(folder, 'new'),
     log: join(folder, 'log'),
   };
 }

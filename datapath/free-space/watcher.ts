@@ -6,9 +6,9 @@
  * The watcher stores no state, because the processes of the disks show if they are paused. So a new watcher
  * continues the work of one that was killed.
  */
-import { closeSync, ftruncateSync, watch, writeFileSync, writeSync } from 'node:fs';
+import { closeSync, ftruncateSync, rmSync, watch, writeFileSync, writeSync } from 'node:fs';
 import { setPriority } from 'node:os';
-import { basename } from 'node:path';
+import { basename, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { getSystemErrorMessage } from 'node:util';
 import { lock, tryLock } from '../../src/locks/flock.ts';
@@ -47,6 +47,8 @@ const watched = new Set<string>();
 const serving = new Set<string>();
 /** The disks whose dead process was logged. */
 const told = new Set<string>();
+/** Whether a disk has started since the last read of the list. It may have stopped again. */
+let hasNewDisks = false;
 
 async function main(): Promise<void> {
   logFor('free-space watcher');
@@ -61,18 +63,15 @@ async function main(): Promise<void> {
   }
   ftruncateSync(held);
   writeSync(held, `${process.pid}\n`);
-  let wake = (): void => {};
-  onNewDisks(() => wake());
+  onNewDisks(addNewDisks);
   for (let needed = performance.now(); ; ) {
-    const woken = new Promise<void>((resolve) => {
-      wake = resolve;
-    });
     list();
-    if ([...disks.values()].some(isRunning)) needed = performance.now();
+    if ([...disks.values()].some(isRunning) || hasNewDisks) needed = performance.now();
     // No call can find a watcher without its file, so the next call starts another.
     else if (!isCurrentFile(held, watcher)) return;
     else if (performance.now() - needed >= idleTimeout && stopIfUnneeded(held)) return;
-    await Promise.race([sleep(listEvery), woken]);
+    hasNewDisks = false;
+    await sleep(listEvery);
   }
 }
 
@@ -115,16 +114,29 @@ function onNewDisks(listener: () => void): void {
   }
 }
 
-/** Updates the list of known disks, and starts to watch their folders. */
+/** Reads only the disks that calls have announced, because a migrating guest needs the processor at this moment. */
+function addNewDisks(): void {
+  const { newDisks } = watchPaths();
+  const keys = listFolder(newDisks);
+  if (keys.length === 0) return;
+  hasNewDisks = true;
+  for (const key of keys) rmSync(join(newDisks, key), { force: true });
+  add(listWrittenDisks(keys));
+}
+
+/** Remembers disks, and starts to watch their folders. */
+function add(found: readonly WrittenDisk[]): void {
+  for (const disk of found) disks.set(disk.key, disk);
+  for (const folder of new Set(found.map(folderOf))) if (!watched.has(folder)) void watchFolder(folder);
+}
+
+/** Updates the list of known disks. */
 function list(): void {
   const listed = listWrittenDisks();
-  for (const disk of listed) disks.set(disk.key, disk);
+  add(listed);
   const keys = new Set(listed.map(({ key }) => key));
   for (const disk of disks.values()) {
     if (!keys.has(disk.key) && !isRunning(disk)) disks.delete(disk.key);
-  }
-  for (const folder of new Set([...disks.values()].map(folderOf))) {
-    if (!watched.has(folder)) void watchFolder(folder);
   }
   for (const disk of listed) void serve(disk);
   logLostDisks();

@@ -22,18 +22,21 @@ export interface WrittenDisk {
   readonly serveAgain: () => Promise<void>;
 }
 
-/** Lists all such disks with a record, whether they run or not. */
-export function listWrittenDisks(): readonly WrittenDisk[] {
-  return schemes.flatMap((scheme) => scheme.withDriver(listDisks));
+/**
+ * Lists such disks with a record, whether they run or not.
+ *
+ * @param keys of the wanted disks; all by default.
+ */
+export function listWrittenDisks(keys?: readonly string[]): readonly WrittenDisk[] {
+  return schemes.flatMap((scheme) => scheme.withDriver((driver) => listDisks(driver, keys)));
 }
 
-function listDisks<R extends ActivationRecord, Server>({
-  pausing,
-  processOf,
-  isRecord,
-}: DiskDriver<R, Server>): readonly WrittenDisk[] {
+function listDisks<R extends ActivationRecord, Server>(
+  { pausing, processOf, isRecord }: DiskDriver<R, Server>,
+  keys: readonly string[] | undefined,
+): readonly WrittenDisk[] {
   if (pausing === undefined) return [];
-  return listRecords(isRecord)
+  return listRecords(isRecord, (all) => keys ?? all)
     .filter(({ record }) => record.mode === 'read-write')
     .map(({ key, record }) => toDisk(key, record, processOf?.(record), pausing));
 }

@@ -11,7 +11,7 @@ import {
 } from '../../formats/locks/index.ts';
 import { recordImageHolder } from '../../src/locks/image-holder.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
-import { checkImage, frozenImage, imageInUse, lockTimeout, openLockedImage } from './image.ts';
+import { checkImage, frozenImage, ImageBusy, imageInUse, lockTimeout, openLockedImage } from './image.ts';
 
 /**
  * A chain that stays locked until this object is disposed of and all processes that inherited the descriptors
@@ -48,8 +48,7 @@ async function lockInSr(image: SrImage, format: ImageFormat, readOnly: boolean):
       readChain(path, format).images.map((each) => each.path.replace(/^.*\/|\.[^.]*$/g, ''));
     const merging = await interruptMerges(image, !readOnly, uuids);
     if (merging !== undefined) {
-      throw new PluginError(
-        'VolumeInUse',
+      throw new ImageBusy(
         `The image ${path} cannot be used yet, because its parents are being merged below a disk that runs on another host. Try again later, or run gfs2-sr gc run there.`,
       );
     }

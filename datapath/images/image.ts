@@ -14,6 +14,13 @@ import { PluginError } from '../../src/smapi/errors.ts';
  */
 export const lockTimeout = 1_000;
 
+/** The error for an image whose lock another process holds. */
+export class ImageBusy extends PluginError {
+  constructor(message: string) {
+    super('VolumeInUse', message);
+  }
+}
+
 /** How often an image's file may be replaced while a call waits for its lock. */
 const replacements = 5;
 
@@ -121,18 +128,13 @@ export function imageInUse(path: string, image: SrImage): PluginError {
 function refusal(path: string, holder: ImageHolder): PluginError {
   switch (holder.where) {
     case 'here':
-      return new PluginError(
-        'VolumeInUse',
-        `The image ${path} is in use on this host, locked by ${holder.name}.`,
-      );
+      return new ImageBusy(`The image ${path} is in use on this host, locked by ${holder.name}.`);
     case 'host':
-      return new PluginError(
-        'VolumeInUse',
+      return new ImageBusy(
         `The image ${path} is in use on the host ${holder.uuid}; deactivate it there first. If the VM there is off, its disk is free within minutes.`,
       );
     case 'unknown':
-      return new PluginError(
-        'VolumeInUse',
+      return new ImageBusy(
         `The image ${path} is locked by another host, or by a process that this host does not show; deactivate it there first.`,
       );
   }

@@ -6,7 +6,7 @@ import type { ActivationState } from '../disks/activation-state.ts';
 import { type Activation, type Disk, type DiskDriver, newRecord } from '../disks/driver.ts';
 import type { FileUri } from '../disks/file-uri.ts';
 import { processPaths } from '../disks/paths.ts';
-import { findProcess } from '../disks/process.ts';
+import { hasQemuProcess } from '../disks/process.ts';
 import { republishDevice } from '../nbd/disk-device.ts';
 import { type BlockNode, diskNode, fileNodeName } from './block-nodes.ts';
 import {
@@ -86,7 +86,7 @@ async function start(
   const { key, path } = activation.disk;
   const readOnly = activation.mode === 'read-only';
   // These disks have no lock that would show another process.
-  if (findProcess(key) !== undefined) {
+  if (hasQemuProcess(key)) {
     throw new PluginError('VolumeInUse', `The disk ${path} is in use on this host.`);
   }
   const record = { ...newRecord(activation), scheme: driver.scheme };

@@ -1,4 +1,8 @@
-import { readdirSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { hostPaths } from '../../src/host-paths.ts';
+import { makeHostFolder } from '../../src/own-folder.ts';
+import { listProcesses, readText } from '../../src/proc.ts';
 import { programOf } from './paths.ts';
 
 /**
@@ -6,5 +10,17 @@ import { programOf } from './paths.ts';
  * device.
  */
 export function isTapbackRunning(): boolean {
-  return readdirSync('/proc').some((name) => /^[0-9]+$/.test(name) && programOf(Number(name)) === 'tapback');
+  const isTapback = (pid: number): boolean => programOf(pid) === 'tapback';
+  // This file spares the next calls the search.
+  const hint = join(hostPaths.run, 'tapback');
+  if (isTapback(Number(readText(hint) ?? 0))) return true;
+  const pid = listProcesses().find(isTapback);
+  if (pid === undefined) return false;
+  try {
+    makeHostFolder(hostPaths.run, 0o755);
+    writeFileSync(hint, `${pid}\n`, { mode: 0o600 });
+  } catch {
+    // The next call searches again.
+  }
+  return true;
 }

@@ -1,4 +1,5 @@
 /** The locks of an SR's images. docs/internals/sr-format.md explains them. */
+export { handOverTime, noteHandOver } from './hand-over.ts';
 export { hasOrphanedMerge, interruptMerges, lockMerge, type MergeLock, removeStaleMerges } from './merges.ts';
 export {
   findSrImage,

@@ -10,7 +10,7 @@ import { requestFile } from './request-files.ts';
 
 /** Milliseconds in which the holder must see the request and stop its command. */
 const timeout = 10_000;
-/** Milliseconds between checks. */
+/** Milliseconds between checks at most. The first checks come sooner, because a suspended guest may wait. */
 const interval = 50;
 
 /** Whether another process has requested a lock. */
@@ -39,14 +39,14 @@ export function releaseAndRemove(lock: FileLock): void {
 export async function requestLock(file: string, isOver: () => boolean): Promise<boolean> {
   const request = requestFile(file);
   const end = performance.now() + timeout;
-  while (lstatSync(file, { throwIfNoEntry: false }) !== undefined) {
+  for (let wait = 2; lstatSync(file, { throwIfNoEntry: false }) !== undefined; wait *= 1.3) {
     // Another process may have taken the lock meanwhile, and removed the request of before.
     if (!existsSync(request)) writeFileSync(request, '', { mode: 0o600 });
     if (performance.now() >= end) {
       rmSync(request, { force: true });
       return isOver();
     }
-    await sleep(interval);
+    await sleep(Math.min(wait, interval));
   }
   rmSync(request, { force: true });
   return true;

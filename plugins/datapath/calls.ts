@@ -9,18 +9,21 @@ import {
 import { canXapiConnectNbd, implementationsFor } from '../../datapath/disks/dom0-devices.ts';
 import { isCopy, isDom0, moveOf } from '../../datapath/disks/domains.ts';
 import { type Disk, type DiskDriver, diskOf } from '../../datapath/disks/driver.ts';
+import { delaysActivation, delaysRelease, waitForGuest } from '../../datapath/disks/guest-wait.ts';
+import { withIdentity } from '../../datapath/disks/identity.ts';
 import type { Location } from '../../datapath/disks/location.ts';
 import type { Scheme } from '../../datapath/schemes/index.ts';
 import packageJson from '../../package.json' with { type: 'json' };
 import { PluginError } from '../../src/smapi/errors.ts';
 import type { Plugin, Result } from '../../src/smapi/interface.ts';
+import { type Address, followDisk, runningAddress } from './moved-disks.ts';
 
 /** The calls of a datapath. Each one loads its modules when it runs. */
 export function datapathPlugin(scheme: Scheme): Plugin {
-  return scheme.withDriver(callsOf);
+  return scheme.withDriver((driver) => callsOf(scheme, driver));
 }
 
-function callsOf<R extends ActivationRecord, Server>(driver: DiskDriver<R, Server>): Plugin {
+function callsOf<R extends ActivationRecord, Server>(scheme: Scheme, driver: DiskDriver<R, Server>): Plugin {
   return {
     'Plugin.query': async () => () =>
       describePlugin(driver, [
@@ -47,23 +50,26 @@ function callsOf<R extends ActivationRecord, Server>(driver: DiskDriver<R, Serve
     'Datapath.attach':
       async () =>
       async ({ uri, domain }) => {
-        const disk = parseDisk(driver, uri);
-        await driver.check(disk);
-        const all = await driver.listImplementations(disk);
-        return { implementations: implementationsFor(domain, all, canXapiConnectNbd) };
+        const attempt = () =>
+          followDisk({ scheme, uri }, domain, false, (address) => attach(address, domain));
+        return await waitForGuest(domain, delaysActivation, attempt);
       },
 
-    'Datapath.activate': activate(driver, 'read-write'),
-    'Datapath.activate_readonly': activate(driver, 'read-only'),
+    'Datapath.activate': activate(scheme, 'read-write'),
+    'Datapath.activate_readonly': activate(scheme, 'read-only'),
     ...(driver.takeConnection === undefined ? {} : { 'Datapath.import_activate': importActivate(driver) }),
     'Datapath.deactivate': async () => {
       const { releaseDisk } = await import('../../datapath/release.ts');
-      return async ({ uri, domain }) => await releaseDisk(driver, parseDisk(driver, uri), domain);
+      return async ({ uri, domain }) =>
+        await waitForGuest(domain, delaysRelease, () =>
+          withDisk(runningAddress({ scheme, uri }), (own, disk) => releaseDisk(own, disk, domain)),
+        );
     },
     /** Work that cannot be completed now ends by itself. */
     'Datapath.detach': async () => {
       const { detachDisk } = await import('../../datapath/release.ts');
-      return async ({ uri, domain }) => await detachDisk(driver, parseDisk(driver, uri), domain);
+      return async ({ uri, domain }) =>
+        await withDisk(runningAddress({ scheme, uri }), (own, disk) => detachDisk(own, disk, domain));
     },
     /** The VM is off. Destroys the clone of a disk that is not persistent. */
     'Datapath.close': async () => {
@@ -107,22 +113,39 @@ export function callsOnCopies<R extends ActivationRecord, Server>(driver: DiskDr
   };
 }
 
-function activate<R extends ActivationRecord, Server>(
-  driver: DiskDriver<R, Server>,
-  mode: ActivationMode,
-): NonNullable<Plugin['Datapath.activate']> {
+/** Runs a function with the driver and the disk of an address. */
+function withDisk<T>(
+  { scheme, uri }: Address,
+  work: <R extends ActivationRecord, Server>(driver: DiskDriver<R, Server>, disk: Disk) => T,
+): T {
+  return scheme.withDriver((driver) => work(driver, parseDisk(driver, uri)));
+}
+
+async function attach(address: Address, domain: string): Promise<Result<'Datapath.attach'>> {
+  return await withDisk(address, async (driver, disk) => {
+    await driver.check(disk);
+    const all = withIdentity(disk, await driver.listImplementations(disk));
+    return { implementations: implementationsFor(domain, all, canXapiConnectNbd) };
+  });
+}
+
+function activate(scheme: Scheme, mode: ActivationMode): NonNullable<Plugin['Datapath.activate']> {
   return async () => {
     const { activateDisk } = await import('../../datapath/activation.ts');
-    return async ({ uri, domain }) => {
-      const disk = parseDisk(driver, uri);
-      const move = moveOf(domain);
-      if (move === undefined) await finishMove(driver, disk, domain);
-      await activateDisk(driver, disk, domain, mode);
-      if (move !== undefined && isCopy(domain) && mode === 'read-write') {
-        const { recordCopied } = await import('../../volume/moves/halves.ts');
-        await recordCopied(disk, move);
-      }
-    };
+    const activateAt = (address: Address, domain: string): Promise<void> =>
+      withDisk(address, async (driver, disk) => {
+        const move = moveOf(domain);
+        if (move === undefined) await finishMove(driver, disk, domain);
+        await activateDisk(driver, disk, domain, mode);
+        if (move !== undefined && isCopy(domain) && mode === 'read-write') {
+          const { recordCopied } = await import('../../volume/moves/halves.ts');
+          await recordCopied(disk, move);
+        }
+      });
+    return async ({ uri, domain }) =>
+      await waitForGuest(domain, delaysActivation, () =>
+        followDisk(runningAddress({ scheme, uri }), domain, true, (address) => activateAt(address, domain)),
+      );
   };
 }
 

@@ -19,11 +19,18 @@ const defaultLimit = 40_000;
 let call = '';
 let speaksJson = false;
 let set = false;
+let least = 0;
 
 /** Sets the name of this process's call, and the format of its answer. */
 export function deadlineFor(entry: string, json: boolean): void {
   call = entry;
   speaksJson = json;
+  least = 0;
+}
+
+/** Gives each further step of this call at least this many milliseconds, because a failure costs more than the wait. */
+export function extendDeadlines(limit: number): void {
+  least = limit;
 }
 
 /**
@@ -36,7 +43,7 @@ export function deadlineFor(entry: string, json: boolean): void {
 export function waitsFor(what: string, limit = defaultLimit): void {
   if (call === '') return;
   // Tests use a shorter limit.
-  const given = Number(process.env.GFS2_SR_DEADLINE_MS ?? limit);
+  const given = Number(process.env.GFS2_SR_DEADLINE_MS ?? Math.max(limit, least));
   const error = new PluginError(
     'CallTimeout',
     `${call} has waited ${given / 1000} s for ${what}. See the kernel's log and that storage, and repeat the call when it answers.`,

@@ -105,7 +105,14 @@ describe('one disk', () => {
 
     const device = await host.device(uri);
     expect(before.implementations).toEqual([
-      ['XenDisk', { params: device, extra: {}, backend_type: 'vbd' }],
+      [
+        'XenDisk',
+        {
+          params: device,
+          extra: expect.objectContaining({ 'vdi-uuid': expect.any(String) }),
+          backend_type: 'vbd',
+        },
+      ],
       ['BlockDevice', { path: device }],
     ]);
     // For dom0 xapi takes these five characters off, and puts them back later.
@@ -223,7 +230,8 @@ describe('the lock', () => {
       holder.kill();
     });
     while (isFree(image)) await sleep(10);
-    const activation = newHost().failure('Datapath.activate', { uri, domain: '5' });
+    const environment = { GFS2_SR_GUEST_WAIT_MS: '300000' };
+    const activation = newHost().failure('Datapath.activate', { uri, domain: '5' }, { environment });
     while (openersOf(image).every((pid) => pid === holder.pid)) await sleep(2);
     rmSync(image);
     holder.kill();

@@ -26,7 +26,10 @@ it('where tapback runs, a guest gets its disk by its socket, with no block devic
     const { implementations } = await host.call('Datapath.attach', { uri, domain: '1' }, options);
     const params = expect.stringMatching(/^nbd:unix:.*\/disk\/[0-9a-f]{32}\/nbd:exportname=disk$/);
     expect(implementations).toEqual([
-      ['XenDisk', { params, extra: {}, backend_type: 'vbd3' }],
+      [
+        'XenDisk',
+        { params, extra: expect.objectContaining({ 'vdi-uuid': expect.any(String) }), backend_type: 'vbd3' },
+      ],
       ['Nbd', { uri: params }],
     ]);
     expect(

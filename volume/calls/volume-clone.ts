@@ -1,5 +1,6 @@
 import type { Handler, Volume } from '../../src/smapi/interface.ts';
 import { type AttachedSr, getAttached } from '../attached/attached.ts';
+import { bootCloneOf } from '../catalog/boot-keys.ts';
 import type { Image } from '../catalog/images.ts';
 import { addVolume, setKey, setVolumeImage, type VolumeRow } from '../catalog/volumes.ts';
 import { ImageLocks } from '../images/lock.ts';
@@ -36,7 +37,9 @@ export async function cloneVolume(attached: AttachedSr, key: string, isForBoot: 
     if (made !== undefined) return statNew(database, attached, made.key);
     const add = (volume: VolumeRow): void => {
       addVolume(database, volume);
-      if (isForBoot) setKey(database, key, cloneKey, volume.key);
+      if (!isForBoot) return;
+      setKey(database, key, cloneKey, volume.key);
+      setKey(database, volume.key, bootCloneOf, key);
     };
     const ofRunning: RunningCopy = {
       call: 'live-clone',

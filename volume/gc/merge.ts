@@ -1,4 +1,5 @@
 /** Merges an image into its parent, also below a running disk of this host; see docs/internals/images.md. */
+import { setTimeout as sleep } from 'node:timers/promises';
 import {
   type MergePair,
   mayRunHere,
@@ -6,16 +7,17 @@ import {
   withRunningDisk,
 } from '../../datapath/running/index.ts';
 import { formatDriver } from '../../formats/index.ts';
-import type { MergeLock } from '../../formats/locks/index.ts';
+import { handOverTime, type MergeLock } from '../../formats/locks/index.ts';
 import { syncFile } from '../../src/atomic-file.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
 import type { AttachedSr } from '../attached/attached.ts';
-import { type Image, listChain } from '../catalog/images.ts';
-import type { CatalogWriter } from '../catalog/locked.ts';
+import { type Image, listChain, listWithDescendants } from '../catalog/images.ts';
+import type { CatalogReader, CatalogWriter } from '../catalog/locked.ts';
 import { findMergeable, type MergeImages } from '../catalog/mergeable.ts';
 import { hasMerge, type Merge, removeMerge } from '../catalog/merges.ts';
 import { findWriter, type VolumeRow } from '../catalog/volumes.ts';
 import { checkChain } from '../images/chain.ts';
+import { srImage } from '../images/lock.ts';
 import { volumeUri } from '../images/uri.ts';
 import { imageFile } from '../layout/sr-folder.ts';
 import { changeCatalog } from '../store/catalog.ts';
@@ -31,7 +33,7 @@ import {
 } from './merge-steps.ts';
 
 /** Milliseconds between checks whether another process needs the images. */
-const pollInterval = 200;
+const pollInterval = 50;
 
 /** A recorded merge, with the lock of its images. */
 interface StartedMerge {
@@ -62,19 +64,28 @@ export async function mergeImages(
   const isParentIntact = interrupted === undefined || (await isIntact(sr.path, interrupted, options.signal));
   // Release the locks of the images after the lock of the catalog.
   using opened = new DisposableStack();
-  const started = await changeCatalog(sr, ({ database }) =>
-    start(database, sr, merge, isParentIntact, { ...options, signal }, opened),
-  );
+  const tryToStart = (): Promise<StartedMerge | MergeOutcome | number> =>
+    changeCatalog(sr, ({ database }) =>
+      start(database, sr, merge, isParentIntact, { ...options, signal }, opened),
+    );
+  let started = await tryToStart();
+  if (typeof started === 'number') {
+    await sleep(started + 1, undefined, { signal }).catch(() => signal.throwIfAborted());
+    started = await tryToStart();
+  }
+  if (typeof started === 'number') return 'busy';
   if (typeof started === 'string') return started;
   stopAt('begun');
+  const { lock } = started;
   const timer = setInterval(() => {
-    if (started.lock.isRequested()) gaveWay.abort();
+    if (lock.isRequested()) gaveWay.abort();
   }, pollInterval);
   try {
     if ((await started.write()) === 'lost') return 'gave-way';
     stopAt('written');
+    const written = started;
     return await changeCatalogUnlessAborted(sr, signal, (database) =>
-      complete(database, sr.path, merge, started),
+      complete(database, sr.path, merge, written),
     );
   } catch (error) {
     if (!signal.aborted) throw error;
@@ -99,6 +110,7 @@ export async function isIntact(folder: string, image: Image, signal: AbortSignal
   }
 }
 
+/** Returns a number of milliseconds if a disk above the images may be migrating for so long. */
 async function start(
   database: CatalogWriter,
   sr: AttachedSr,
@@ -106,9 +118,11 @@ async function start(
   isParentIntact: boolean,
   options: MergeOptions,
   opened: DisposableStack,
-): Promise<StartedMerge | MergeOutcome> {
+): Promise<StartedMerge | MergeOutcome | number> {
   const images = findMergeable(database, merge);
   if (images === undefined) return 'gone';
+  const wait = timeOfMigrations(database, sr.path, merge);
+  if (wait > 0) return wait;
   let writer: VolumeRow | undefined;
   const isOurDisk = (image: Image): boolean => {
     // One disk may run, but its own image is never merged.
@@ -119,6 +133,11 @@ async function start(
   };
   const lock = lockPair(database, sr.path, images, isOurDisk);
   if (lock === undefined) return 'busy';
+  // A disk may have been released between both checks.
+  if (timeOfMigrations(database, sr.path, merge) > 0) {
+    lock[Symbol.dispose]();
+    return 'busy';
+  }
   opened.use(lock);
   checkChain(sr.path, listChain(database, images.child));
   if (!(await makeSpace(sr, images))) return 'no-space';
@@ -137,6 +156,12 @@ async function start(
     ),
   );
   return write === undefined || write === 'busy' ? 'busy' : { lock, disk, write };
+}
+
+/** Milliseconds for which a disk above a merge may still be on its way to another host. */
+function timeOfMigrations(database: CatalogReader, folder: string, { child }: Merge): number {
+  const times = listWithDescendants(database, child).map((image) => handOverTime(srImage(folder, image)));
+  return times.reduce((longest, time) => Math.max(longest, time), 0);
 }
 
 async function record(database: CatalogWriter, folder: string, images: MergeImages): Promise<void> {

@@ -1,3 +1,5 @@
+import { isUuid } from '../../src/uuid.ts';
+import { bootCloneOf } from '../catalog/boot-keys.ts';
 import { writtenInMove } from '../catalog/move-keys.ts';
 import type { VolumeRow } from '../catalog/volumes.ts';
 import { imageFile } from '../layout/sr-folder.ts';
@@ -7,10 +9,13 @@ import { imageFile } from '../layout/sr-folder.ts';
  * the image, with each name percent-encoded.
  *
  * The parameter `disk` is the key of the volume, because the volume may get another image while the URI is in use.
- * `move` names a migration whose two volumes are not joined yet.
+ * `move` names a migration whose two volumes are not joined yet. `identity` names the disk for which a clone
+ * stands in, so that its guest sees the same disk at each boot.
  */
 export function volumeUri(folder: string, { key, image, sharable, keys }: VolumeRow): string {
   const path = imageFile(folder, image).split('/').map(encodeURIComponent).join('/');
   const move = keys[writtenInMove];
-  return `${image.format}+file://${path}?${sharable ? 'sharable=true&' : ''}disk=${key}${move === undefined ? '' : `&move=${move}`}`;
+  // Every client can set the key.
+  const identity = isUuid(keys[bootCloneOf] ?? '') ? `&identity=${keys[bootCloneOf]}` : '';
+  return `${image.format}+file://${path}?${sharable ? 'sharable=true&' : ''}disk=${key}${move === undefined ? '' : `&move=${move}`}${identity}`;
 }
