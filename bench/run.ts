@@ -16,6 +16,7 @@ import { benchDatapath, datapathScales } from './datapath.ts';
 import { benchImport } from './import.ts';
 import { benchLabDisks } from './lab-disks.ts';
 import type { Comparison, RateComparison } from './measure.ts';
+import { benchMigration } from './migration.ts';
 import { benchMirror } from './mirror.ts';
 import { benchProbe } from './probe.ts';
 import { benchRow } from './row.ts';
@@ -65,6 +66,7 @@ const benchmarks: Readonly<Record<string, () => Promise<void>>> = {
       '\nwithout a kernel NBD device on either side: what it takes to connect one is not in these\n',
     );
   },
+  migration: async () => keep('migration', await benchMigration(size === 'full' ? 40 : 8, [1, 100], onDisk)),
   stall: async () => {
     const stall = await benchStall(size === 'full' ? 15 : 3, onDisk);
     if (stall === undefined) process.stdout.write('\nstall: no tap-ctl and vhd-util here to compare with\n');
