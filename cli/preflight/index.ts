@@ -4,6 +4,7 @@ import { type Finding, runChecks } from './findings.ts';
 import { firewallChecks } from './firewall.ts';
 import { installationChecks } from './installation.ts';
 import { kernelChecks } from './kernel.ts';
+import { lvmChecks } from './lvm.ts';
 import { machineChecks } from './machine.ts';
 import { settingsCheck } from './settings.ts';
 import { storageChecks } from './storage.ts';
@@ -35,6 +36,7 @@ function checkHost(): Promise<readonly Finding[]> {
     ...kernelChecks,
     ...machineChecks,
     ...storageChecks,
+    ...lvmChecks,
     ...firewallChecks,
     ...installationChecks,
     settingsCheck,

@@ -11,6 +11,7 @@ import { basename } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { readArraySpace } from '../../src/array-space.ts';
 import { run } from '../../src/commands/run.ts';
+import { privateUuid } from '../../src/private-map.ts';
 import { listFolder, readText } from '../../src/proc.ts';
 
 /** How the names of these devices begin. */
@@ -41,7 +42,14 @@ export async function createSuspendable(scsiId: string, below: string): Promise<
     throw error;
   }
   await awaitLink(below);
-  await dmsetup('create', name, '--table', tableOn(basename(realpathSync(below))));
+  await dmsetup(
+    'create',
+    name,
+    '--uuid',
+    privateUuid(name),
+    '--table',
+    tableOn(basename(realpathSync(below))),
+  );
   await awaitLink(path);
   return path;
 }

@@ -9,6 +9,7 @@ import { PluginError } from '../../src/smapi/errors.ts';
 import { describeHolders } from '../block-device/holders.ts';
 import { pointDeviceLink, removeDeviceLink } from '../disks/device-link.ts';
 import { flushFile } from '../disks/flush.ts';
+import { hideDevices, unhideDevices } from '../disks/hidden-devices.ts';
 import { lossyTimeout, tolerate } from '../disks/lossy.ts';
 import {
   connectNbd,
@@ -54,6 +55,7 @@ export async function connectDevice(
     canGrow && !canReconfigure() && hasMaps() ? { map: `gfs2-sr-${randomBytes(8).toString('hex')}` } : {};
   const connected = await connectNbd(server, (chosen) => {
     note({ ...chosen, ...map });
+    hideDevices(key, [`nbd${chosen.number}`]);
     faultPoint('activate.chosen');
   });
   let device: DiskDevice = { ...connected, ...map };
@@ -181,6 +183,7 @@ async function drop(key: string, device: DiskDevice, lossy: boolean): Promise<bo
   for (const each of [device, ...laterDevices(key).devices]) {
     isFree = (await dropNbd(each, lossy ? lossyTimeout : undefined)) && isFree;
   }
+  if (isFree || lossy) unhideDevices(key);
   return isFree;
 }
 

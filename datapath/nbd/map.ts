@@ -6,6 +6,7 @@
  * (drivers/block/nbd.c).
  */
 import { hasCommand } from '../../src/commands/find-command.ts';
+import { privateUuid } from '../../src/private-map.ts';
 import { listFolder, readText } from '../../src/proc.ts';
 import { type NbdDevice, nbdPath } from './device.ts';
 
@@ -50,7 +51,7 @@ export function devicesBelow(name: string, known?: string): readonly string[] {
  * @throws CommandError with the words of dmsetup, as all functions below.
  */
 export async function createMap(name: string, device: NbdDevice): Promise<void> {
-  await dmsetup('create', name, '--table', table(device));
+  await dmsetup('create', name, '--uuid', privateUuid(name), '--table', table(device));
 }
 
 /** Suspends new requests to a map, and waits for the running ones. */

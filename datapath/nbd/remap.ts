@@ -7,6 +7,7 @@
 import { writeFileAtomically } from '../../src/atomic-file.ts';
 import { faultPoint } from '../../src/fault-point.ts';
 import { readText } from '../../src/proc.ts';
+import { hideDevices } from '../disks/hidden-devices.ts';
 import { processPaths } from '../disks/paths.ts';
 import { connectNbd, countClients, dropNbd, type NbdDevice } from './device.ts';
 import type { DeviceChange } from './device-change.ts';
@@ -65,6 +66,11 @@ export function laterDevices(key: string): LaterDevices {
   return text === undefined ? { devices: [], isMoving: false } : (JSON.parse(text) as LaterDevices);
 }
 
+/** The list has the device in use, and the next one. */
 function noteDevices(key: string, devices: LaterDevices): void {
   writeFileAtomically(processPaths(key).devices, JSON.stringify(devices));
+  hideDevices(
+    key,
+    devices.devices.map(({ number }) => `nbd${number}`),
+  );
 }

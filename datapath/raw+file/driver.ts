@@ -10,6 +10,7 @@ import type { ActivationRecord, ActivationState } from '../disks/activation-stat
 import { deviceImplementations, pointDeviceLink, removeDeviceLink } from '../disks/device-link.ts';
 import { type Activation, type Disk, type DiskDriver, newRecord } from '../disks/driver.ts';
 import { flushFile } from '../disks/flush.ts';
+import { hideDevices, unhideDevices } from '../disks/hidden-devices.ts';
 import { lossyTimeout, tolerate } from '../disks/lossy.ts';
 import { checkImage, imageInUse, openLockedImage } from '../images/image.ts';
 import {
@@ -80,9 +81,11 @@ export const rawFileDriver: DiskDriver<LoopRecord, LoopBinding> = {
     // Remove the link before the device is free, or the path would lead to another disk.
     removeDeviceLink(disk.key);
     await unbindLoop(loop.number, loopIdentity(disk), lossy ? lossyTimeout : unbindTimeout);
+    unhideDevices(disk.key);
   },
   async cleanUp({ key }) {
     removeDeviceLink(key);
+    unhideDevices(key);
   },
 };
 
@@ -106,8 +109,10 @@ async function start(activation: Activation, state: ActivationState<LoopRecord>)
     const record = newRecord(activation);
     faultPoint('activate.image-locked');
     reverter.add(() => state.remove());
+    reverter.add(() => unhideDevices(disk.key));
     const loop = await bindLoop(image, loopIdentity(disk).name, readOnly, (number) => {
       state.write({ ...record, loop: number });
+      hideDevices(disk.key, [`loop${number}`]);
       faultPoint('activate.intended');
     });
     reverter.add(() => unbindLoop(loop, loopIdentity(disk), unbindTimeout));

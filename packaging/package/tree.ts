@@ -53,7 +53,8 @@ export function makeTree(tree: string, time: number): void {
   carry(join(build, 'debian-root'), packages, program, join(build, 'Release/start'));
   copyExecutable(join(import.meta.dirname, 'setup'), join(folder, 'setup'));
   copyExecutable(join(import.meta.dirname, 'pool-eject'), join(folder, 'pool-eject'));
-  copyExecutable(join(import.meta.dirname, 'close-ports'), join(folder, 'close-ports'));
+  for (const name of ['close-ports', 'hide-disks'])
+    copyExecutable(join(import.meta.dirname, name), join(folder, name));
   copyFileSync(join(import.meta.dirname, 'refuse-foreign'), join(folder, 'refuse-foreign'));
   for (const plugin of plugins) linkEntries(plugin, join(folder, 'plugins', plugin.kind));
   linkScripts(join(folder, 'cluster-stack'));

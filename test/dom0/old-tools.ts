@@ -25,7 +25,7 @@ export const oldTools: Readonly<Record<string, OldTool>> = {
   },
   dmsetup: {
     source: 'lvm2 2.02.186, tools/dmsetup.c',
-    options: '--deferred -f --force --noflush --nolockfs --retry --table',
+    options: '--deferred -f --force --noflush --nolockfs --retry --table --uuid',
     words: 'clear create load message remove resume suspend table',
   },
   fallocate: {
@@ -158,7 +158,7 @@ export const oldTools: Readonly<Record<string, OldTool>> = {
 
 /** Programs of the host that are called only where there are such: those of its firewall, and of dom0's own blktap. */
 export const optionalTools = [
-  ...['ip6tables-legacy-save', 'ip6tables-save', 'iptables-legacy-save', 'iptables-save', 'nft'],
+  ...['ip6tables-legacy-save', 'ip6tables-save', 'iptables-legacy-save', 'iptables-save', 'lvm', 'nft'],
   ...['ip6tables-legacy-restore', 'ip6tables-restore', 'iptables-legacy-restore', 'iptables-restore'],
   ...['tap-ctl', 'vhd-util', 'xapi-storage-script', 'xenstore-list', 'xenstore-read'],
 ] as const;
