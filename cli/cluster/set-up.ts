@@ -7,11 +7,12 @@ export async function setUp(args: readonly string[], { print, note, readInput }:
   readFlags(args, []);
   const input = await readInput();
   if (input.trim() === '') throw new UsageError('there is no configuration on standard input');
-  const { setUpCluster } = await import('../../cluster/control.ts');
+  const { setUpCluster, tryOpenPorts } = await import('../../cluster/control.ts');
   const { node, written, restartNeeded, unfenced } = await setUpCluster(
     parseClusterConfiguration(input, note),
   );
   for (const path of written) note(`wrote ${path}`);
+  await tryOpenPorts(note);
   if (unfenced.length > 0) {
     note(`no fencing device fences ${unfenced.join(', ')}: no SR can be attached until one does`);
   }
