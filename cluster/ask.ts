@@ -1,6 +1,7 @@
 /** Asks the cluster's daemons, with a timeout of a few seconds for each question. */
 import type { CommandResult } from '../src/commands/run.ts';
 import { PluginError } from '../src/smapi/errors.ts';
+import { logOf } from '../src/systemd/logs.ts';
 
 /** Milliseconds for one question. An idle host answers in far less than a second. */
 const timeout = 10_000;
@@ -24,7 +25,7 @@ export async function ask(
     if (!(error instanceof CommandError && error.timedOut)) throw error;
     throw new PluginError(
       'DaemonSilent',
-      `The daemon of ${unit}.service has not answered ${tool} within ${timeout / 1000} s; see journalctl -u ${unit}, and reset this host if it stays so.`,
+      `The daemon of ${unit}.service has not answered ${tool} within ${timeout / 1000} s; see ${logOf(unit)}, and reset this host if it stays so.`,
       { cause: error },
     );
   }

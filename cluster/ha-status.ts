@@ -1,5 +1,6 @@
 /** High availability, as this host sees it. */
 import { listStaticVdis, statefileReason } from '../src/static-vdis.ts';
+import { logOf } from '../src/systemd/logs.ts';
 import type { CorosyncMember } from './corosync.ts';
 import { askMonitor } from './guard/requests.ts';
 import type { HaSummary } from './ha/index.ts';
@@ -36,7 +37,7 @@ function describeHa(
       `${nameOf(id)} was lost while its high availability was stopped, so its VMs are not restarted. If that host is off, run: gfs2-sr cluster unblock --yes`,
   );
   if (phase === 'down' || phase === 'waiting')
-    problems.push('This host has not joined high availability yet; see journalctl -u gfs2-sr-pool.');
+    problems.push(`This host has not joined high availability yet; see ${logOf('gfs2-sr-pool')}.`);
   else if (phase !== 'armed')
     problems.push(
       'High availability was stopped on this host. Reboot it, or run xe pool-ha-disable and xe pool-ha-enable.',

@@ -1,5 +1,6 @@
 /** Lockspaces of dlm: their members, and the reasons why they wait. */
 import { PluginError } from '../src/smapi/errors.ts';
+import { logOf } from '../src/systemd/logs.ts';
 import { askCorosync, type Corosync, processGroup } from './corosync.ts';
 import { askDlm, type DlmStatus, kernelLockspaces, type Lockspace, listLockspaces } from './dlm.ts';
 import { quorumSentence } from './requirements.ts';
@@ -69,7 +70,7 @@ export function waitSentence({ corosync, dlm, lockspace, inKernel }: LockspaceFa
     case undefined:
       return lockspace.stopped ? 'The locks of the SR stand still while its hosts change.' : undefined;
     case 'fencing':
-      return `The locks of the SR wait until ${names(toFence) || 'a lost host'} is fenced. Make sure that it is off. journalctl -u dlm shows why the fence agent fails.`;
+      return `The locks of the SR wait until ${names(toFence) || 'a lost host'} is fenced. Make sure that it is off. To learn why the fence agent fails, see ${logOf('dlm')}.`;
     case 'quorum':
       return 'The locks of the SR wait for quorum: this host does not see enough of the others.';
     default:

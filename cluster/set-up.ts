@@ -6,6 +6,7 @@ import { removeFile, writeFileAtomically } from '../src/atomic-file.ts';
 import { readText } from '../src/proc.ts';
 import { PluginError } from '../src/smapi/errors.ts';
 import { isSystemdHost } from '../src/systemd/booted.ts';
+import { logOf } from '../src/systemd/logs.ts';
 import { unitStates } from '../src/systemd/unit-states.ts';
 import { reloadUnits } from '../src/systemd/units.ts';
 import { ask } from './ask.ts';
@@ -112,7 +113,7 @@ export async function reloadCorosync(): Promise<void> {
   if (exitCode === 0) return;
   throw new PluginError(
     'ClusterNotReloaded',
-    `Corosync does not take its new configuration: ${stderr.trim()}; see journalctl -u corosync.`,
+    `Corosync does not take its new configuration: ${stderr.trim()}; see ${logOf('corosync')}.`,
   );
 }
 

@@ -2,6 +2,7 @@
 import { existsSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { PluginError } from '../src/smapi/errors.ts';
+import { logOf } from '../src/systemd/logs.ts';
 import { unitStates } from '../src/systemd/unit-states.ts';
 import { setStartsAtBoot, startUnit } from '../src/systemd/units.ts';
 import { askCorosync, type Corosync } from './corosync.ts';
@@ -65,7 +66,7 @@ async function waitForQuorum(timeout: number): Promise<string | undefined> {
     if (corosync?.quorate === true) return undefined;
     if (performance.now() >= end) {
       return corosync === undefined
-        ? 'Corosync does not answer yet; see journalctl -u corosync.'
+        ? `Corosync does not answer yet; see ${logOf('corosync')}.`
         : quorumSentence(corosync);
     }
     await sleep(500);

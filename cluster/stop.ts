@@ -5,6 +5,7 @@ import { writeFileAtomically } from '../src/atomic-file.ts';
 import { hasCommand } from '../src/commands/find-command.ts';
 import { PluginError } from '../src/smapi/errors.ts';
 import { isSystemdHost } from '../src/systemd/booted.ts';
+import { logOf } from '../src/systemd/logs.ts';
 import { reloadUnits, setStartsAtBoot, stopUnit } from '../src/systemd/units.ts';
 import { askCorosync } from './corosync.ts';
 import { dlmDaemon, kernelLockspaces } from './dlm.ts';
@@ -40,7 +41,7 @@ export async function stopCluster(): Promise<void> {
     if (daemon !== undefined) {
       throw new PluginError(
         'DlmNotStopped',
-        `dlm_controld still runs as process ${daemon.pid}, so corosync was left running; see journalctl -u dlm.`,
+        `dlm_controld still runs as process ${daemon.pid}, so corosync was left running; see ${logOf('dlm')}.`,
       );
     }
     requireUnused();

@@ -1,6 +1,7 @@
 /** Lets a cluster continue that waits for missing hosts. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { PluginError } from '../src/smapi/errors.ts';
+import { logOf } from '../src/systemd/logs.ts';
 import { ask } from './ask.ts';
 import { askCorosync, type Corosync } from './corosync.ts';
 
@@ -49,7 +50,7 @@ export async function unblockCluster(): Promise<void> {
   }
   throw new PluginError(
     'StillBlocked',
-    'Corosync keeps waiting for the other hosts; see journalctl -u corosync.',
+    `Corosync keeps waiting for the other hosts; see ${logOf('corosync')}.`,
   );
 }
 

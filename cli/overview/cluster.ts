@@ -4,6 +4,7 @@ import type { CorosyncMember } from '../../cluster/corosync.ts';
 import { hostFiles } from '../../cluster/host-files.ts';
 import type { ClusterState } from '../../cluster/status.ts';
 import { sleepAwake } from '../../src/awake.ts';
+import { logOf } from '../../src/systemd/logs.ts';
 import type { Problem } from '../problems/index.ts';
 
 /**
@@ -26,8 +27,7 @@ export async function findCluster(isNeeded: boolean, timeout: number): Promise<F
 export function clusterProblems(cluster: FoundCluster): readonly Problem[] {
   if (cluster === 'none') return [];
   if (cluster === 'silent') {
-    const sentence =
-      "The cluster's daemons do not answer; see journalctl -u corosync -u dlm, and reset this host if it stays so.";
+    const sentence = `The cluster's daemons do not answer; see ${logOf('corosync', 'dlm')}, and reset this host if it stays so.`;
     return [{ kind: 'cluster', sentence }];
   }
   const { problem, guardedLuns, members = [] } = cluster;

@@ -1,4 +1,5 @@
 /** Inspects the whole host. */
+import { logOf } from '../../src/systemd/logs.ts';
 import { type AttachedSr, imagesAreLocal } from '../../volume/attached/attached.ts';
 import { describeMistake, readSettings } from '../../volume/config/settings.ts';
 import { describeOtherLostDisks } from '../../volume/health/running-disks.ts';
@@ -52,7 +53,7 @@ function timerProblems(timer: Timer, isNeeded: boolean): readonly Problem[] {
   const sentences: Partial<Record<Timer, string>> = {
     inactive:
       'Garbage is not collected, because its timer does not run. Run: systemctl daemon-reload && systemctl start gfs2-sr-gc.timer',
-    failed: 'The last collection of garbage failed; see journalctl -u gfs2-sr-gc.',
+    failed: `The last collection of garbage failed; see ${logOf('gfs2-sr-gc')}.`,
     unknown:
       'Whether garbage is collected is unknown, because systemd does not answer. See systemctl status.',
     none: 'Garbage is not collected, because this host has no systemd. Run gfs2-sr gc run --all every few minutes, for example by cron.',

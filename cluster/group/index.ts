@@ -1,5 +1,6 @@
 /** A process group of corosync: its members, and messages that all members receive in the same order. */
 import { PluginError } from '../../src/smapi/errors.ts';
+import { logOf } from '../../src/systemd/logs.ts';
 import { binding, endings, type Membership } from './binding.ts';
 import { EventQueue } from './event-queue.ts';
 
@@ -70,7 +71,7 @@ export async function joinGroup(name: string): Promise<Group> {
     giveUp(membership);
     throw new PluginError(
       'DaemonSilent',
-      `Corosync has not let this process into its group ${name} within ${timeout / 1000} s; see journalctl -u corosync, and reset this host if it stays so.`,
+      `Corosync has not let this process into its group ${name} within ${timeout / 1000} s; see ${logOf('corosync')}, and reset this host if it stays so.`,
     );
   }
   return {
@@ -115,7 +116,7 @@ function failure(name: string, error: number): PluginError | undefined {
   if (error === endings.gone || error === endings.noLibrary) return gone();
   return new PluginError(
     'GroupRefused',
-    `Corosync does not keep this process in its group ${name} (error ${error}); see journalctl -u corosync.`,
+    `Corosync does not keep this process in its group ${name} (error ${error}); see ${logOf('corosync')}.`,
   );
 }
 

@@ -4,6 +4,7 @@ import { text } from 'node:stream/consumers';
 import { hostPaths } from '../../src/host-paths.ts';
 import { serveSocket } from '../../src/request-socket.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
+import { logOf } from '../../src/systemd/logs.ts';
 import type { HaSummary } from '../ha/index.ts';
 
 /** The state of this host's registration on a LUN. */
@@ -90,7 +91,7 @@ export async function askMonitor<Call extends Request['call']>(
   const timer = setTimeout(() => {
     late = new PluginError(
       'DaemonSilent',
-      `gfs2-sr-pool.service has not answered within ${timeout / 1000} s; see journalctl -u gfs2-sr-pool.`,
+      `gfs2-sr-pool.service has not answered within ${timeout / 1000} s; see ${logOf('gfs2-sr-pool')}.`,
     );
     socket.destroy();
   }, timeout);

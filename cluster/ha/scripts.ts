@@ -1,6 +1,7 @@
 /** The scripts of a cluster stack, which xapi calls. Each can be repeated, because its client asks again after a restart of the monitor. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { log } from '../../src/posix/log.ts';
+import { logOf } from '../../src/systemd/logs.ts';
 import { messageOf } from '../../src/text/error-message.ts';
 import type { Election } from './election.ts';
 import { formLiveset } from './liveset.ts';
@@ -115,7 +116,7 @@ export class Scripts {
     if (this.#host.findHeartbeatSr()?.hasRedoLog !== true)
       throw new ScriptError(
         'noHeartbeatSr',
-        'The heartbeat SR or its redo log is not attached; see journalctl -u attach-static-vdis.',
+        `The heartbeat SR or its redo log is not attached; see ${logOf('attach-static-vdis')}.`,
       );
     await this.#host.startWatchdog().catch(({ message }: Error) => {
       throw new ScriptError(
@@ -138,7 +139,7 @@ export class Scripts {
       if (performance.now() >= end)
         throw new ScriptError(
           'joinTimeout',
-          `The host ${late.uuid} has not joined; see journalctl -u gfs2-sr-pool there.`,
+          `The host ${late.uuid} has not joined; see ${logOf('gfs2-sr-pool')} there.`,
         );
     }
   }

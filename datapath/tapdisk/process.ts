@@ -11,6 +11,7 @@ import { faultPoint } from '../../src/fault-point.ts';
 import { makeHostFolder } from '../../src/own-folder.ts';
 import { openFiles } from '../../src/proc.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
+import { logPlace } from '../../src/systemd/logs.ts';
 import { flushFile } from '../disks/flush.ts';
 import { tolerate } from '../disks/lossy.ts';
 import { findProcess, killProcess, waitForExit } from '../disks/process.ts';
@@ -233,7 +234,7 @@ async function requireAlive(key: string, pid: number, path: string): Promise<voi
     if (findProcess(key, pid) !== pid) {
       throw diskFailed(
         path,
-        'it ended right after its start; see syslog, and whether it may lock memory (RLIMIT_MEMLOCK)',
+        `it ended right after its start; see ${logPlace()}, and whether it may lock memory (RLIMIT_MEMLOCK)`,
       );
     }
     await sleep(10);

@@ -3,6 +3,7 @@ import { readFileSync, statSync } from 'node:fs';
 import { writeFileAtomically } from '../../src/atomic-file.ts';
 import { log } from '../../src/posix/log.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
+import { followLog, logOf } from '../../src/systemd/logs.ts';
 import { attempt, run } from '../disks/host-command.ts';
 import { withRecords } from './locks.ts';
 import { hasTcpTransport } from './sysfs.ts';
@@ -38,11 +39,12 @@ function isListening(): boolean {
 }
 
 async function startDaemon(): Promise<void> {
+  const quoteLog = followLog(unit);
   const { output } = await attempt('systemctl', ['start', unit]);
   if (isListening()) return;
   throw new PluginError(
     'InitiatorMissing',
-    `iscsid does not run on this host and cannot be started (${output || `${unit} ended at once`}); install open-iscsi and see "systemctl status ${unit}".`,
+    `iscsid does not run on this host and cannot be started (${output || `${unit} ended at once`}); install open-iscsi and see ${logOf(unit)}.${await quoteLog()}`,
   );
 }
 

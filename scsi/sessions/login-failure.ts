@@ -2,6 +2,7 @@
 import { connect } from 'node:net';
 import { connectionError } from '../../src/iscsi/connection-error.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
+import { logOf } from '../../src/systemd/logs.ts';
 import type { Outcome } from '../disks/host-command.ts';
 import type { KernelTarget, PortalFailure, TargetPortal } from './model.ts';
 import { portalName } from './sessions.ts';
@@ -79,10 +80,7 @@ export function describeFailure(
     );
   }
   if (exitCode === exitCodes.daemonNotConnected || exitCode === exitCodes.daemonCommunication) {
-    return at(
-      'daemon',
-      'iscsid does not answer on this host; see "systemctl status iscsid.service", and start it.',
-    );
+    return at('daemon', `iscsid does not answer on this host; see ${logOf('iscsid.service')}, and start it.`);
   }
   if (exitCode === exitCodes.transportNotFound) {
     return at(

@@ -6,6 +6,7 @@ import { mountOf } from '../mounts.ts';
 import { PluginError } from '../smapi/errors.ts';
 import { messageOf } from '../text/error-message.ts';
 import { withSystemd } from './bus.ts';
+import { logOf } from './logs.ts';
 
 /** A new scope. */
 export interface Scope {
@@ -53,7 +54,7 @@ export async function moveToScope(pids: readonly number[], scope: Scope): Promis
   } catch (error) {
     throw new PluginError(
       'SystemdUnavailable',
-      `systemd did not take process ${pids.join(' and ')} into ${name} (${messageOf(error)}). See journalctl -u ${name}, and check if dbus.service runs.`,
+      `systemd did not take process ${pids.join(' and ')} into ${name} (${messageOf(error)}). See ${logOf(name)}, and check if dbus.service runs.`,
       { cause: error },
     );
   }

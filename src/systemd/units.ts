@@ -2,6 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { PluginError } from '../smapi/errors.ts';
 import { type FinishedJob, type Systemd, systemdTimeout, systemdUnavailable, withSystemd } from './bus.ts';
+import { followLog, logOf } from './logs.ts';
 
 /** Options for starting and stopping a unit. */
 export interface UnitOptions {
@@ -71,6 +72,7 @@ interface Change {
 
 async function change(name: string, { deadline = 60_000 }: UnitOptions, change: Change): Promise<void> {
   const end = performance.now() + deadline;
+  const quoteLog = followLog(name);
   try {
     await withSystemd(deadline + answerTimeout, async (systemd) => {
       const finished: FinishedJob[] = [];
@@ -89,7 +91,7 @@ async function change(name: string, { deadline = 60_000 }: UnitOptions, change: 
         result === undefined
           ? `systemd has not ended its job within ${deadline / 1000} s`
           : `its job ended as ${result}`;
-      throw failed(name, change.verb, `${why}, and it is ${after}`);
+      throw failed(name, change.verb, `${why}, and it is ${after}`, await quoteLog());
     });
   } catch (error) {
     if (error instanceof PluginError) throw error;
@@ -149,8 +151,8 @@ async function manage(what: string, use: (systemd: Systemd) => Promise<unknown>)
   }
 }
 
-function failed(name: string, verb: string, why: string): PluginError {
-  return new PluginError('UnitFailed', `${name} could not be ${verb}: ${why}; see journalctl -u ${name}.`);
+function failed(name: string, verb: string, why: string, quote = ''): PluginError {
+  return new PluginError('UnitFailed', `${name} could not be ${verb}: ${why}; see ${logOf(name)}.${quote}`);
 }
 
 /** Whether systemd itself refused the request, with a message. */

@@ -7,6 +7,7 @@ import { carriedPackages, findCommand } from '../../src/commands/find-command.ts
 import { hostPaths } from '../../src/host-paths.ts';
 import { readInitiatorName } from '../../src/iscsi/initiator-name.ts';
 import { formatPortal, parsePortals } from '../../src/iscsi/portal.ts';
+import { logPlace } from '../../src/systemd/logs.ts';
 import { unitStates } from '../../src/systemd/unit-states.ts';
 import { installedVersion } from '../../src/version.ts';
 import { findAttached, getAttached, listAttached } from '../attached/attached.ts';
@@ -31,6 +32,7 @@ export const sections: Readonly<Record<string, Section>> = {
   iscsi,
   'storage network': reachability,
   services,
+  logs: () => [`in ${logPlace()}`],
 };
 
 /** Tools that this product or an admin of it uses. */
