@@ -82,6 +82,11 @@ writeFileSync(join(folder, 'bin/iscsiadm'), iscsiadm, { mode: 0o755 });
 process.env.PATH = `${join(folder, 'bin')}:${process.env.PATH}`;
 // Where iscsid listens.
 const daemon = createServer().listen('\0ISCSIADM_ABSTRACT_NAMESPACE');
+// Two portals accept connections, because a slow login to a portal that does not is given up.
+execFileSync('ip', ['-batch', '-'], {
+  input: 'link set lo up\naddress add 10.0.0.1/32 dev lo\naddress add 10.0.0.2/32 dev lo\n',
+});
+const portals = createServer((socket) => socket.destroy()).listen(3260);
 
 const { listSessions, logIn, logOut, release, shareSessions } = await import('../../scsi/sessions/index.ts');
 const { findRecord } = await import('../../scsi/sessions/database.ts');
@@ -193,4 +198,5 @@ for (const step of steps) {
   );
 }
 daemon.close();
+portals.close();
 process.stdout.write(JSON.stringify(seen));
