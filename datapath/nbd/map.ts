@@ -96,7 +96,7 @@ export async function removeUnusedMap(name: string): Promise<boolean> {
     await dmsetup('remove', name);
     return true;
   } catch (error) {
-    if (error instanceof CommandError && /resource busy|in use/i.test(error.message)) return false;
+    if (error instanceof CommandError && /resource busy|in use/i.test(error.stderr)) return false;
     throw error;
   }
 }
