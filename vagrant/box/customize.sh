@@ -56,7 +56,8 @@ if [ -n "$extra" ]; then
 fi
 
 # No storage starts by itself: whoever sets a machine up starts what it needs.
-for unit in iscsid open-iscsi multipathd nbd-client ssh.socket; do
+for unit in iscsid open-iscsi multipathd nbd-client ssh.socket rsyslog blk-availability lvm2-lvmpolld.socket \
+  dm-event.socket; do
   chroot "$root" systemctl disable -q "$unit" 2>/dev/null || true
 done
 # What only costs time at each start. logind stays: power-off by ACPI is its work.
@@ -66,8 +67,12 @@ for unit in \
   systemd-binfmt.service systemd-hwdb-update.service lvm2-monitor.service getty-static.service \
   modprobe@drm.service modprobe@efi_pstore.service modprobe@fuse.service dev-hugepages.mount dev-mqueue.mount \
   proc-sys-fs-binfmt_misc.automount systemd-random-seed.service systemd-update-utmp.service \
-  systemd-update-utmp-runlevel.service; do
+  systemd-update-utmp-runlevel.service mdcheck_start.timer mdcheck_continue.timer mdmonitor-oneshot.timer; do
   ln -sf /dev/null "$root/etc/systemd/system/$unit"
+done
+# XCP-ng's iptables does not use nftables.
+for program in iptables ip6tables; do
+  chroot "$root" update-alternatives --quiet --set "$program" "/usr/sbin/$program-legacy"
 done
 # systemd runs its generators at each start and at each reload.
 mkdir -p "$root/etc/systemd/system-generators"

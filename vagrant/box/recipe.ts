@@ -32,6 +32,7 @@ const hostGroups = {
   ],
   storage: ['multipath-tools', 'nbd-client', 'open-iscsi', 'sg3-utils'],
   fencing: ['ipmitool'],
+  neighbours: ['iptables', 'lvm2', 'mdadm', 'rsyslog'],
 };
 
 /** What testers need, which no program of a host finds (`/opt/lab`); Xen only in the scenario that starts it. */
