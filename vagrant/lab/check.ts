@@ -181,9 +181,10 @@ await check('halt and up', async () => {
 await check('console and journal', async () => {
   const folder = join(scratch, 'logs');
   mkdirSync(folder);
-  await host.collectLogs(folder);
-  const console = readFileSync(join(folder, 'host1-console.log'), 'latin1');
-  const journal = readFileSync(join(folder, 'host1-journal.log'), 'utf8');
+  // The journal of a host is empty.
+  await vagrant.machine('target').collectLogs(folder);
+  const console = readFileSync(join(folder, 'target-console.log'), 'latin1');
+  const journal = readFileSync(join(folder, 'target-journal.log'), 'utf8');
   assert.match(console, /Linux version/);
   assert.match(journal, /sshd/);
   return `${console.length} bytes, ${journal.split('\n').length} lines`;

@@ -1,9 +1,10 @@
-/** Sets up the lab's hosts: their initiator names, the package, and the fence agent. */
+/** Sets up the lab's hosts: their initiator names, the habits of dom0, the package, and the fence agent. */
 import { globSync, readFileSync, statSync } from 'node:fs';
 import { copyFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Machine } from '../lib/index.ts';
 import { fenceToken } from './fence.ts';
+import { adoptHabits } from './habits.ts';
 import { attachNewDisk } from './new-disk.ts';
 import { place } from './place.ts';
 import { initiatorName } from './target.ts';
@@ -42,6 +43,7 @@ async function setUpHost(machine: Machine): Promise<void> {
     '-c',
     'systemctl stop iscsid.socket iscsid.service; systemctl start iscsid.socket',
   ]);
+  await adoptHabits(machine);
   await installPackage(machine);
 }
 

@@ -34,6 +34,8 @@ export class StandbyTarget {
     await attachNewDisk(this.#standby, lunsDisk);
     const script = [
       'set -e',
+      // The rule lasts until the next boot, when the standby is a normal host again.
+      'iptables --wait --insert INPUT --protocol tcp --dport 3260 --jump ACCEPT',
       '/usr/local/sbin/lab-target',
       // With arp_notify, a card announces its new addresses to other machines when its link comes up.
       'read -r _ card _ < <(ip -o -4 address show to "$1")',

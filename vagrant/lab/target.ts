@@ -126,6 +126,11 @@ export class IscsiTarget {
             '',
           ].join('\n'),
         },
+        // An array does not activate the volume groups and RAID members on its LUNs. These files replace udev's rules for that.
+        ...['64-md-raid-assembly', '69-lvm'].map((name) => ({
+          path: `/etc/udev/rules.d/${name}.rules`,
+          content: '',
+        })),
         lunsFile(known.length > 0 ? known : newLuns()),
       ],
       'systemctl enable --quiet lab-target.service',

@@ -55,7 +55,7 @@ export async function secretsOfTheTarget({ host, target, step, afterwards }: Sta
     assert.deepEqual(seen, [], 'a secret in a command line or environment');
     assert(samples > 50, `only ${samples} looks at the processes`);
     const logs = await only.sh(
-      '{ journalctl --boot --no-pager --output=export; dmesg; cat /run/log/* /var/log/*.log 2>/dev/null || true; } | grep -a -c -F -f "$1" || true',
+      'test -s /var/log/daemon.log; { dmesg; cat /var/log/*.log /var/log/secure 2>/dev/null || true; } | grep -a -c -F -f "$1" || true',
       [patterns],
       { timeout: 120_000 },
     );

@@ -21,6 +21,8 @@ const hostState = [
   'multipath -ll',
   'lsblk -o NAME,SIZE,TYPE,WWN,MOUNTPOINTS',
   'losetup --list',
+  'dmsetup info --columns',
+  'iptables-save --counters',
   'ls -lR /run/gfs2-iscsi-sr',
   'ps -eo pid,ppid,stat,wchan:32,etimes,args',
   'systemctl --no-pager --failed',
@@ -53,6 +55,7 @@ export async function keepEvidence(
   await Promise.all(
     machines.map(async (machine) => {
       await vagrant.machine(machine).collectLogs(folder);
+      if (machine !== 'target') await keepSyslog(vagrant.machine(machine), folder);
       await keepState(vagrant.machine(machine), machine === 'target' ? targetState : hostState, folder);
     }),
   );
@@ -72,6 +75,16 @@ function newFolder(into: string, name: string): string {
   const folder = join(into, `${new Date().toISOString().replaceAll(':', '').slice(0, 17)}-${name}`);
   mkdirSync(folder, { recursive: true });
   return folder;
+}
+
+/** The journal of a host is empty. These files also have the lines from before its last reset. */
+async function keepSyslog(machine: Machine, folder: string): Promise<void> {
+  for (const name of ['daemon.log', 'kern.log', 'user.log']) {
+    const text = await machine
+      .exec(['tail', '--bytes=2M', `/var/log/${name}`], { timeout: 30_000 })
+      .then(({ stdout }) => stdout, String);
+    writeFileSync(join(folder, `${machine.name}-${name}`), text);
+  }
 }
 
 async function keepState(machine: Machine, commands: readonly string[], folder: string): Promise<void> {
