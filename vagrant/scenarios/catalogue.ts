@@ -25,6 +25,7 @@ import { arrayFailover } from './v-array-failover.ts';
 import { manyLosses } from './w-many-losses.ts';
 import { hba } from './x-hba.ts';
 import { habits } from './y-habits.ts';
+import { neighbours } from './z-neighbours.ts';
 
 export const catalogue: readonly Scenario[] = [
   probe,
@@ -52,4 +53,5 @@ export const catalogue: readonly Scenario[] = [
   manyLosses,
   hba,
   habits,
+  neighbours,
 ];
