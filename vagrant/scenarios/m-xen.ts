@@ -212,7 +212,9 @@ async function loseGuest({ host, step }: Stage, dom0: Host, guest: XenGuest, sr:
     const { uri } = volume;
     const rival = { uri: uri[0] ?? '', domain: '9999' };
     const scheme = rival.uri.slice(0, rival.uri.indexOf(':'));
-    const refused = await dom0.refusal('Datapath.activate', rival, { scheme });
+    // Otherwise the call would wait five minutes for the other guest.
+    const environment = { GFS2_SR_GUEST_WAIT_MS: '0' };
+    const refused = await dom0.refusal('Datapath.activate', rival, { scheme, environment });
     await guest.destroy();
     const next = await activate(dom0, volume, rival.domain);
     assert.equal(await readDigest(dom0, next.device, 4), digest.slice(0, 64));
