@@ -67,7 +67,7 @@ export async function installPackage(machine: Machine): Promise<void> {
   ].join('\n');
   const words = ['sh', '-c', script, 'sh', device, String(statSync(place.package).size)];
   try {
-    await machine.exec(words, { timeout: 240_000 });
+    await machine.exec(words, { timeout: 600_000 });
   } finally {
     await machine.detachDisk(disk);
   }
