@@ -70,8 +70,10 @@ export const qcow2Format: FormatDriver = {
   },
 
   async check(file, inherit, signal) {
+    // Even with -U, QEMU would take a lock for reading. A merge that another host begins would then fail.
+    const unlocked = { ...alone(file), file: { driver: 'file', filename: file, locking: 'off' } };
     const { stdout } = await qemuImg(
-      ['check', '-U', '--output=json', `json:${JSON.stringify(alone(file))}`],
+      ['check', '-U', '--output=json', `json:${JSON.stringify(unlocked)}`],
       file,
       {
         inherit,
