@@ -12,6 +12,7 @@ import {
   findImage,
   type Image,
   isWritable,
+  listChain,
   listChildren,
   listWithDescendants,
   removeImage,
@@ -111,7 +112,11 @@ export function lockPair(
   { parent, child }: MergeImages,
   isExempt: (image: Image) => boolean = () => false,
 ): MergeLock | undefined {
-  const neighbours = [child.uuid, ...(parent.parent === undefined ? [] : [parent.parent])];
+  // A merge also opens all images below its parent, and QEMU lets no other process write to an open image.
+  const neighbours = [
+    ...listChain(database, parent).slice(1),
+    ...listWithDescendants(database, child.uuid),
+  ].map(({ uuid }) => uuid);
   const lock = lockMerge(srImage(folder, parent), neighbours);
   if (lock === undefined) return undefined;
   // Check for users only after locking, because a later user sees the lock.
