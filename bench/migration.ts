@@ -76,7 +76,16 @@ export async function benchMigration(
   const comparisons: Record<string, Comparison> = {};
   let started = 1;
   for (const count of counts) {
-    for (; started < count; started++) await startDisk();
+    {
+      // The default of fs.aio-max-nr suffices for 64 processes of QEMU, and further disks use threads. These servers
+      // keep queues free for the peer and for the measured disk.
+      await using reserved = new AsyncDisposableStack();
+      for (const name of ['one', 'two', 'three']) {
+        qemuImg('create', [], '-f', 'qcow2', join(images, name), String(size));
+        reserved.use(await startQemuNbd(join(images, name), join(sockets, name)));
+      }
+      for (; started < count; started++) await startDisk();
+    }
     comparisons[`running disks: ${count}`] = await compare(measurements, peer, rounds);
   }
   return comparisons;
