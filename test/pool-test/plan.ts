@@ -6,6 +6,7 @@ import { faults } from './steps/faults.ts';
 import { formats } from './steps/formats.ts';
 import { create, upgrade } from './steps/install.ts';
 import { hostReboots, lifeCycle, migrations } from './steps/life-cycle.ts';
+import { quicktest } from './steps/quicktest.ts';
 import { snapshots } from './steps/snapshots.ts';
 
 const groups: Readonly<Record<string, readonly Step[]>> = {
@@ -15,6 +16,7 @@ const groups: Readonly<Record<string, readonly Step[]>> = {
   snapshots,
   lvm: besideSm,
   maintenance: [upgrade, hostReboots],
+  quicktest,
   faults,
   formats,
 };

@@ -1,0 +1,48 @@
+/** The storage suites of xapi's own quicktest, one step each. */
+import assert from 'node:assert/strict';
+import type { Step } from '../step.ts';
+
+const suites = {
+  'qt-sr': 'SR tests',
+  'qt-vdi': 'Quicktest_vdi',
+  'qt-cbt': 'cbt',
+  'qt-async': 'Quicktest_async_calls',
+  'qt-export': 'Quicktest_vm_import_export',
+  'qt-snapshot': 'Quicktest_vm_snapshot',
+  'qt-static': 'Quicktest_static_vdis',
+  'qt-size': 'Quicktest_max_vdi_size',
+  'qt-data': 'Quicktest_vdi_ops_data_integrity',
+} as const;
+
+/** Tests that fail for a cause in xapi. docs/requirements.md names each cause. */
+const failsInXapi = /vdi_data_destroy_test|delta export\/import to\/from VHD/;
+
+/** Seconds. One suite copies several GiB. */
+const limit = 7200;
+
+export const quicktest: readonly Step[] = Object.entries(suites).map(([name, suite]) => ({
+  name,
+  title: `quicktest, ${suite}`,
+  async run(stage) {
+    const sr = await stage.sr();
+    // Some tests unplug the SR.
+    await stage.removeGuests();
+    const script =
+      'ALCOTEST_COLUMNS=400 /opt/xensource/debug/quicktest -nocolour -sr "$1" -run-only "$2" 2>&1 || true';
+    const output = await stage.pool.entry.run(['sh', '-c', script, 'sh', sr, suite], limit);
+    await stage.plug(sr);
+    const tests = (result: string): readonly string[] => [
+      ...new Set(
+        [...output.matchAll(new RegExp(`^[> ] \\[${result}\\] .*? \\d+ +(.+?) *$`, 'gm'))].map(
+          ([, test = '']) => test,
+        ),
+      ),
+    ];
+    const [passed, failed] = [tests('OK'), tests('FAIL')];
+    assert.match(output, / tests? run\./, `quicktest did not finish: ${output.slice(-500)}`);
+    const unexpected = failed.filter((test) => !failsInXapi.test(test));
+    assert.ok(unexpected.length === 0, `${passed.length} pass; these fail: ${unexpected.join('; ')}`);
+    assert.ok(passed.length > 0, 'No test has passed.');
+    return `${passed.length} pass, ${failed.length} fail in xapi`;
+  },
+}));
