@@ -51,6 +51,9 @@ export class Guest {
     await pool.xe('vm-param-set', {
       uuid,
       'domain-type': type,
+      // Without these, Xen hides long mode from the guest.
+      'platform:pae': 'true',
+      'platform:nx': 'true',
       'PV-kernel': `${guestFolder}/kernel`,
       'PV-ramdisk': `${guestFolder}/ramdisk`,
       'PV-args': `console=hvc0 quiet mitigations=off cryptomgr.notests xen_legacy_crash sysrq_always_enabled pause=${pause}`,
