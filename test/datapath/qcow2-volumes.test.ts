@@ -96,13 +96,13 @@ it('each volume of a tree has its data, also while they all run', async () => {
   write(await activate(volume, '1'), 1, 0);
   await deactivate(volume, '1');
   const snapshot = await volumes.call('Volume.snapshot', { sr, key: volume.key });
-  // The image that the volume had: whoever comes with its URI does not write to it.
+  // No call with the old URI writes to the snapshot: dom0 is refused, and a guest follows its volume.
   expect(imageOf(snapshot)).toBe(imageOf(volume));
-  expect(await refusal(disks.call('Datapath.activate', { uri: uriOf(volume), domain: '1' }))).toBe(
+  expect(await refusal(disks.call('Datapath.activate', { uri: uriOf(volume), domain: '0' }))).toBe(
     'ImageFrozen',
   );
-
-  const running = await activate(volume, '1');
+  await disks.call('Datapath.activate', { uri: uriOf(volume), domain: '1' });
+  const running = await disks.socket(uriOf(volume));
   write(running, 2, MiB);
   // What can be done to a tree while a disk of it runs, and what not.
   const clone = await volumes.call('Volume.clone', { sr, key: snapshot.key });

@@ -70,16 +70,14 @@ describe('an SR in a directory', () => {
     expect(await host.call('SR.ls', { sr })).toMatchObject([{ key }]);
   });
 
-  it('with a key that means nothing is refused when it is made, and attached when an earlier version made it', async () => {
+  it('takes the keys that earlier versions took, and reads a misspelt one as it is meant', async () => {
     using host = new VolumeHost();
-    const configuration = { provider: 'path', path: host.path, image_format: 'raw' };
-    const create = { uuid: host.uuid, configuration, name: '', description: '' };
-    const { params } = await host.failure('SR.create', create);
-    expect(params[1]).toContain('write image-format if you mean that');
-    await host.makeSr();
+    const configuration = { provider: 'path', path: host.path, image_format: 'raw', colour: 'blue' };
+    await host.call('SR.create', { uuid: host.uuid, configuration, name: '', description: '' });
     expect(await host.call('SR.attach', { configuration: { ...configuration, sr_uuid: host.uuid } })).toBe(
       host.uuid,
     );
+    expect((await host.makeVolume()).uri[0]).toMatch(/^raw\+file:/);
   });
 
   it('keeps its records from other users, and secrets out of them', async () => {
