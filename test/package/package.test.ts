@@ -1,10 +1,12 @@
 /** The package, on hosts that have nothing but a kernel and busybox. */
 
 import { execFileSync } from 'node:child_process';
-import { globSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { existsSync, globSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { formCorosyncConf } from '../../cluster/corosync-conf.ts';
+import { unitFiles } from '../../cluster/unit-files.ts';
+import { versionOfCommit } from '../../packaging/version.ts';
 import { type BareRoot, makeBareRoot } from '../support/bare-root.ts';
 import { long } from '../support/long.ts';
 
@@ -12,7 +14,7 @@ const project = join(import.meta.dirname, '../..');
 const output = join(project, 'build/package-test');
 const carried = '/usr/libexec/gfs2-iscsi-sr/carried';
 
-/** How each package manager installs and upgrades, and removes; the rpm of Debian wants to be told twice. */
+/** How each package manager installs and upgrades, and removes. The database of a bare root does not know its sh. */
 const managers = {
   dpkg: {
     file: 'deb',
@@ -24,30 +26,44 @@ const managers = {
   rpm: {
     file: 'rpm',
     prepare: 'mkdir -p $R/var/lib/rpm',
-    install: 'rpm --root=$R --dbpath=/var/lib/rpm --nodeps --force -U',
+    install: 'rpm --root=$R --dbpath=/var/lib/rpm --nodeps -U',
     remove: 'rpm --root=$R --dbpath=/var/lib/rpm -e',
     own: 'var/lib/rpm',
   },
 } as const;
 
-const packageFile = (kind: string): string => globSync(join(output, `*.${kind}`))[0] ?? '';
+const packageFile = (kind: string, folder = output): string => globSync(join(folder, `*.${kind}`))[0] ?? '';
+
+/** The version of all released commits before versions counted them, and that of the first commit. */
+const earlier = ['0.1.0', '0.1.0.1'] as const;
 
 /** Builds all three files in a folder, and answers their checksums. */
-function build(folder: string, umask = '022'): string {
+function build(folder: string, umask = '022', version = ''): string {
   execFileSync(
     'sh',
     ['-c', `umask ${umask}; exec "$0" packaging/package/main.ts "$1" --fast`, process.execPath, folder],
-    { cwd: project, stdio: ['ignore', 'ignore', 'inherit'] },
+    {
+      cwd: project,
+      env: { ...process.env, PACKAGE_VERSION: version },
+      stdio: ['ignore', 'ignore', 'inherit'],
+    },
   );
   return readFileSync(join(folder, 'SHA256SUMS'), 'utf8');
 }
+
+/** A shallow clone cannot count its commits. */
+const current = versionOfCommit() ?? '0.1.0.2';
 
 let sums = '';
 
 // Debian's packages come over the network the first time.
 beforeAll(() => {
-  sums = build(output);
-}, 300_000);
+  sums = build(output, '022', current);
+  for (const version of earlier) build(`${output}-${version}`, '022', version);
+  return () => {
+    for (const version of earlier) rmSync(`${output}-${version}`, { recursive: true });
+  };
+}, 600_000);
 
 function unpack({ path }: BareRoot): void {
   execFileSync('tar', ['-xf', packageFile('tar'), '-C', path]);
@@ -115,6 +131,26 @@ it(
   },
 );
 
+it("renews the cluster's settings of systemd, and has a host without a cluster ask its pool", long, () => {
+  using root = makeBareRoot();
+  const [settings, due] = [
+    join(root.path, 'etc/systemd/system'),
+    join(root.path, 'var/lib/gfs2-iscsi-sr/rejoin'),
+  ];
+  mkdirSync(join(root.path, 'etc/xapi.d'));
+  unpack(root);
+  expect([existsSync(due), existsSync(settings)]).toEqual([true, false]);
+
+  rmSync(due);
+  for (const file of ['etc/corosync/authkey', 'etc/systemd/system/dlm.service.d/50-gfs2-iscsi-sr.conf']) {
+    mkdirSync(dirname(join(root.path, file)), { recursive: true });
+    writeFileSync(join(root.path, file), 'of an earlier version');
+  }
+  unpack(root);
+  expect(existsSync(due)).toBe(false);
+  for (const { path, content } of unitFiles) expect(readFileSync(join(settings, path), 'utf8')).toBe(content);
+});
+
 it('is refused on XenServer, and not removed while an SR is attached', long, async () => {
   using root = makeBareRoot();
   execFileSync('tar', ['-xf', packageFile('tar'), '-C', root.path]);
@@ -140,7 +176,7 @@ bare gfs2-sr --version | head -n 1`);
 it('has the same bytes when somebody else builds it', { ...long, timeout: 300_000 }, () => {
   const folder = `${output}-again`;
   try {
-    expect(build(folder, '007')).toBe(sums);
+    expect(build(folder, '007', current)).toBe(sums);
   } finally {
     rmSync(folder, { recursive: true });
   }
@@ -153,12 +189,11 @@ describe.each(Object.entries(managers))('%s', long, (_, { file, prepare, install
     const { stdout, stderr, exitCode } = await root.run(`
 ${prepare}
 ${files} > /tmp/before.$$
-install() { ${install} ${packageFile(file)}; }
-install >&2
+${install} ${packageFile(file, `${output}-${earlier[0]}`)} >&2
 bare ${carried}/preferred/qemu-storage-daemon --pidfile /run/disk.pid --daemonize \\
   --nbd-server addr.type=unix,addr.path=/run/disk
-install >&2
-install >&2
+${install} ${packageFile(file, `${output}-${earlier[1]}`)} >&2
+${install} ${packageFile(file)} >&2
 echo versions under a disk: $(ls $R/usr/lib/gfs2-iscsi-sr)
 ${remove} gfs2-iscsi-sr >&2 && echo removed too early
 bare gfs2-sr --version | head -n 1
@@ -173,7 +208,7 @@ rm /tmp/before.$$`);
     expect({ exitCode, stdout, stderr }).toEqual({
       exitCode: 0,
       stdout: expect.stringMatching(
-        /^versions under a disk: 1 3 package\ngfs2-iscsi-sr \S+\nversions: \d package\n$/,
+        new RegExp(`^versions under a disk: 1 3 package\ngfs2-iscsi-sr ${current}\nversions: \\d package\n$`),
       ),
       stderr: expect.stringContaining('gfs2-iscsi-sr cannot be removed: a disk runs in process '),
     });
