@@ -77,7 +77,8 @@ async function checkModule(name: string, needed: boolean, purpose: string): Prom
 export async function moduleAvailability(name: string): Promise<'loadable' | 'forbidden' | 'missing'> {
   const { run } = await import('../../src/commands/run.ts');
   const { exitCode, stdout, stderr } = await run('modprobe', ['--show-depends', name], {
-    timeout: 10_000,
+    // Right after an installation the host is busy, because xapi queries each new plugin many times.
+    timeout: 60_000,
     expect: [0, 1],
   });
   // An `install` line runs another program, such as /bin/true, in place of loading the module.
