@@ -62,7 +62,9 @@ async function runSteps(options: Options, interrupt: AbortController): Promise<r
   await noteState(pool);
   const stage = new Stage(pool, options);
   const results: Result[] = [];
-  for (const step of steps.length === 0 ? [] : [...setUp, ...steps]) {
+  // Only a run with KEEP leaves a gfs2 SR, and that run has made the set-up.
+  const isSetUp = steps.length === 0 || (await pool.uuids('sr', { type: 'gfs2' })).length > 0;
+  for (const step of isSetUp ? steps : [...setUp, ...steps]) {
     const broken = results.find((result) => result.outcome === 'FAILED' && setUp.includes(result.step));
     const lack = interrupt.signal.aborted
       ? 'interrupted'
