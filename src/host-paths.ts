@@ -2,7 +2,7 @@
 export const hostPaths = {
   /** The state of this boot: attached SRs and active disks. */
   run: process.env.GFS2_SR_RUN_DIR ?? '/run/gfs2-iscsi-sr',
-  /** The state that outlives a boot. Only hosts with high availability have it. */
+  /** The state that outlives a boot. */
   state: process.env.GFS2_SR_STATE_DIR ?? '/var/lib/gfs2-iscsi-sr',
   /** Where SRs with a filesystem of their own are mounted, each below its uuid. */
   mounts: process.env.GFS2_SR_MOUNT_DIR ?? '/run/sr-mount',
