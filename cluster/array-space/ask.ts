@@ -11,7 +11,7 @@ import {
 } from 'node-iscsi-initiator';
 import { isUnsupported, send } from '../reservations/commands.ts';
 import type { LunPath } from '../reservations/index.ts';
-import { spaceLeft } from './space-left.ts';
+import type { ReportedSpace } from './space-left.ts';
 
 /** Numbers of pages of vital product data, and of log pages. */
 const supportedPages = 0x00;
@@ -35,16 +35,16 @@ export async function findThresholdSet(path: LunPath): Promise<number | undefine
 }
 
 /**
- * Reads the bytes that the array can still allocate for a LUN. Undefined if the array does not report them.
+ * Reads the amounts that the array reports for a LUN. Undefined if the array does not report them.
  *
  * @throws Error if the LUN does not answer.
  */
-export async function askSpaceLeft(path: LunPath, thresholdSet: number): Promise<number | undefined> {
+export async function askSpace(path: LunPath, thresholdSet: number): Promise<ReportedSpace | undefined> {
   const capacity = await readCapacity(path);
   const page = await read(path, logSense(provisioningLog, 1024), 1024);
   if (capacity === undefined || page === undefined) return undefined;
   const setSize = thresholdSet * capacity.blockSize;
-  return spaceLeft({ ...parseProvisioning(page), setSize, capacity: Number(capacity.bytes) });
+  return { ...parseProvisioning(page), setSize, capacity: Number(capacity.bytes) };
 }
 
 async function readCapacity(path: LunPath): Promise<ReturnType<typeof parseCapacity16>> {

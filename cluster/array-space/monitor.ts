@@ -13,9 +13,9 @@ import {
 import { log } from '../../src/posix/log.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
 import type { LunPath } from '../reservations/index.ts';
-import { askSpaceLeft, findThresholdSet } from './ask.ts';
+import { askSpace, findThresholdSet } from './ask.ts';
 import type { MountedLun, ScsiDisk } from './mounted-luns.ts';
-import { pollInterval, updateRefusal } from './space-left.ts';
+import { pollInterval, spaceLeft, updateRefusal } from './space-left.ts';
 
 export interface ClosablePath extends LunPath {
   close(): Promise<void>;
@@ -113,13 +113,17 @@ export class ArraySpaceMonitor {
     const known = this.#knownOf(lun);
     known.isAsking = true;
     known.askAt = performance.now() + pauseAfterFailure;
+    // After a refused write, zeros are the base for a later increase, also if the array has never reported more.
+    let atLeast = known.free;
     for (const disk of lun.disks) {
       try {
         const path = this.#paths.get(disk.address) ?? this.#host.openPath(disk);
         this.#paths.set(disk.address, path);
         known.thresholdSet ??= (await findThresholdSet(path)) ?? 'none';
         const { thresholdSet } = known;
-        known.free = thresholdSet === 'none' ? undefined : await askSpaceLeft(path, thresholdSet);
+        const reported = thresholdSet === 'none' ? undefined : await askSpace(path, thresholdSet);
+        known.free = reported && spaceLeft(reported, known.free !== undefined);
+        atLeast = reported && spaceLeft(reported, true);
         if (thresholdSet === 'none') await path.close();
         known.askAt = performance.now() + pollInterval(known.free);
         break;
@@ -129,7 +133,7 @@ export class ArraySpaceMonitor {
     }
     known.isAsking = false;
     if (known.refusal !== undefined) {
-      known.refusal = updateRefusal(known.refusal, known.free);
+      known.refusal = updateRefusal(known.refusal, atLeast);
       if (known.refusal === undefined) {
         known.isApplied = false;
         log('warning', `The array has space for the LUN ${known.name} again. This host resumes its writes.`);
@@ -210,7 +214,8 @@ export class ArraySpaceMonitor {
     const begun: Known = {
       name: name ?? before?.lun ?? device,
       thresholdSet: undefined,
-      free: before?.refusal === undefined ? before?.free : before.refusal.lowest,
+      // A refusal's 0 may come from an array that does not count.
+      free: before?.refusal === undefined ? before?.free : before.refusal.lowest || undefined,
       warnedAt: before?.isLow === true ? performance.now() : Number.NEGATIVE_INFINITY,
       askAt: 0,
       isAsking: false,

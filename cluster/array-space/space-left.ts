@@ -15,11 +15,16 @@ export interface ReportedSpace {
 /**
  * Computes the bytes that an array can still allocate for a LUN. If the whole LUN fits, returns its capacity. Undefined if the array reports
  * no valid amounts.
+ *
+ * @param isZeroReal whether the array is known to count, so that zeros mean a full pool.
  */
-export function spaceLeft({ available, used, setSize, capacity }: ReportedSpace): number | undefined {
+export function spaceLeft(
+  { available, used, setSize, capacity }: ReportedSpace,
+  isZeroReal = false,
+): number | undefined {
   if (available === undefined) return undefined;
-  // A LUN with a filesystem uses space. An array that reports no used and no free space does not count, so guests must not be paused.
-  if (available.sets === 0 && (used === undefined || used.sets === 0)) return undefined;
+  // A LUN with a filesystem uses space. An array that reports no used and no free space may not count, so guests must not be paused.
+  if (!isZeroReal && available.sets === 0 && (used === undefined || used.sets === 0)) return undefined;
   const left = available.sets * setSize;
   // A LUN that has all its space needs no more, even if its pool is full.
   const needed = used?.isOwn === true ? capacity - used.sets * setSize : capacity;

@@ -10,6 +10,8 @@ export class FakeThinLun implements ClosablePath {
   readonly isInUse = true;
   /** Whether it has the pages by which thin arrays report their space. */
   reports = true;
+  /** Whether it reports used space beside the free space. */
+  reportsUsed = true;
   /** Mebibytes that the pool of the array has left. */
   free = 2 ** 20;
   /** An answer to every command, as of a port that is in trouble. */
@@ -45,7 +47,9 @@ export class FakeThinLun implements ClosablePath {
         if ((second & 63) === 0) return good([0, 0, 0, 2, 0, 0x0c]);
         const data = Buffer.from('0c000018000103080000000002000000000203080000000902000000', 'hex');
         data.writeUInt32BE(this.free, 8);
-        return good(data);
+        if (this.reportsUsed) return good(data);
+        data.writeUInt16BE(12, 2);
+        return good(data.subarray(0, 16));
       }
       default:
         return check(5, 0x20);

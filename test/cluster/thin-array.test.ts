@@ -1,6 +1,6 @@
 /** Disks on a thin array whose pool has little space left: they wait, although their SR has enough. */
 import { join } from 'node:path';
-import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import type { ArraySpaceMonitor } from '../../cluster/array-space/monitor.ts';
 import type { MountedLun } from '../../cluster/array-space/mounted-luns.ts';
 import { mountOf } from '../../src/mounts.ts';
@@ -147,4 +147,45 @@ it('keeps writes suspended when the monitor restarts, also while this host has n
   await next.ask(lun);
   const { readArraySpace } = await import('../../src/array-space.ts');
   expect(readArraySpace(lun.device)).toMatchObject({ lun: name, free: 0, refusal: {} });
+});
+
+describe('an array that reports no used space', () => {
+  const recorded = async () => (await import('../../src/array-space.ts')).readArraySpace(lun.device);
+  const report = async (free: number): Promise<void> => {
+    array.free = free;
+    await monitor.ask(lun);
+  };
+  beforeEach(() => {
+    array.reportsUsed = false;
+  });
+
+  it('stays full at 0, also after a restart of the monitor', async () => {
+    await report(400);
+    await report(0);
+    expect(await recorded()).toMatchObject({ free: 0 });
+    monitor = await newMonitor();
+    await report(0);
+    expect(await recorded()).toMatchObject({ free: 0 });
+  });
+
+  it('gets its writes again when it has space, also if it was full from the start', async () => {
+    await report(0);
+    monitor.handle({ refusedBy: 'sdx' });
+    await report(0);
+    expect(await isRefused()).toBe(true);
+    await report(1_500);
+    expect(await isRefused()).toBe(false);
+  });
+
+  it('pauses no disk if it only ever reports 0, also after an admin has resumed its writes', async () => {
+    await report(0);
+    expect(await recorded()).toBeUndefined();
+    monitor.handle({ refusedBy: 'sdx' });
+    await report(0);
+    monitor = await newMonitor();
+    await report(0);
+    monitor.resume(lun.device);
+    await report(0);
+    expect(await recorded()).toBeUndefined();
+  });
 });
