@@ -93,8 +93,7 @@ Answer Send(int disk, const Request& request, uint8_t* command, uint8_t* data, u
 int main(int argc, char** argv) {
   if (argc != 2) return 2;
   prctl(PR_SET_PDEATHSIG, SIGKILL);
-  const int disk = open(argv[1], O_RDONLY | O_NONBLOCK | O_CLOEXEC);
-  const int open_error = disk < 0 ? errno : 0;
+  int disk = -1;
   static uint8_t data[kMostData];
   for (;;) {
     Request request;
@@ -104,9 +103,11 @@ int main(int argc, char** argv) {
     if (request.length > sizeof command || request.data_length > sizeof data) return 2;
     if (!ReadAll(command, request.length)) return 0;
     if (request.writes && !ReadAll(data, request.data_length)) return 0;
+    // The kernel refuses to open a disk that is offline, so each request tries again.
+    if (disk < 0) disk = open(argv[1], O_RDONLY | O_NONBLOCK | O_CLOEXEC);
     Answer answer = {};
-    answer.error = open_error;
-    if (disk >= 0) answer = Send(disk, request, command, data, sense);
+    if (disk < 0) answer.error = errno;
+    else answer = Send(disk, request, command, data, sense);
     if (!WriteAll(&answer, sizeof answer) || !WriteAll(sense, answer.sense_length) ||
         !WriteAll(data, answer.data_length)) {
       return 0;
