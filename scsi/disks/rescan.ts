@@ -1,5 +1,6 @@
+import { basename } from 'node:path';
 import { run, writeToKernel } from './host-command.ts';
-import { mapOf, resizeMap } from './multipath.ts';
+import { mapOf, mapOver, resizeMap } from './multipath.ts';
 import { type DiskPath, isRunning } from './paths.ts';
 import { readSize, unitFile } from './sysfs.ts';
 
@@ -24,7 +25,7 @@ const timeout = 15_000;
 
 /**
  * Makes the kernel read a LUN's size again over every working path. Then resizes the multipath map, if all
- * paths agree.
+ * its paths agree.
  */
 export async function rescanLun<Path extends DiskPath>(
   scsiId: string,
@@ -33,13 +34,16 @@ export async function rescanLun<Path extends DiskPath>(
   const paths = await Promise.all(over.map(rescanPath));
   const map = mapOf(scsiId);
   if (map === undefined) return { paths };
-  const [size, ...others] = new Set(paths.map(({ seen }) => seen));
+  const [size, ...others] = new Set(
+    paths.filter(({ path }) => mapOver(basename(path.device)) !== undefined).map(({ seen }) => seen),
+  );
   if (size !== undefined && others.length === 0 && readSize(map.device) !== size) await resizeMap(map);
   return { paths, map: { device: `/dev/mapper/${map.name}`, seen: readSize(map.device) } };
 }
 
-async function rescanPath<Path extends DiskPath>(path: Path): Promise<PathSize<Path>> {
-  const name = path.device.slice('/dev/'.length);
+/** Makes the kernel read the size of one path again, if the LUN reports another one. */
+export async function rescanPath<Path extends DiskPath>(path: Path): Promise<PathSize<Path>> {
+  const name = basename(path.device);
   if (!isRunning(path)) return { path, reported: undefined, seen: readSize(name) };
   const reported = await readCapacity(path.device);
   if (reported !== undefined && reported !== readSize(name)) {

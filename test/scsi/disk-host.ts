@@ -1,6 +1,6 @@
 /**
  * A host with SCSI disks, as Fibre Channel brings them: the disks are real loop devices, and what loop devices lack is fake (/sys,
- * `sg_inq`, and the program that sends SCSI commands).
+ * sg3_utils, and the program that sends SCSI commands).
  */
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, readFileSync, realpathSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
@@ -51,6 +51,11 @@ esac
 `;
     const command = `#!/bin/sh\nexec python3 "${join(import.meta.dirname, 'fake-scsi-command.py')}" "${this.sys.folder}" "$@"\n`;
     writeFileSync(join(this.#fakes, 'sg_inq'), inquiry, { mode: 0o755 });
+    const capacity = `#!/bin/sh\nfor word; do :; done\nprintf '0x%x 0x200' "$(blockdev --getsz "$word")"\n`;
+    writeFileSync(join(this.#fakes, 'sg_readcap'), capacity, { mode: 0o755 });
+    // The plugin writes to /sys by tee. The kernel reads the size again, unless the disk has the file fake-stuck.
+    const rescan = `#!/bin/sh\ndisk=\${1%/device/rescan}\n[ -e "$disk/fake-stuck" ] || blockdev --getsz "/dev/\${disk##*/}" > "$disk/size"\n`;
+    writeFileSync(join(this.#fakes, 'tee'), rescan, { mode: 0o755 });
     writeFileSync(join(this.#fakes, 'scsi-command'), command, { mode: 0o755 });
   }
 

@@ -18,6 +18,7 @@ import { readSrContent } from './device-label.ts';
 import { stopAt } from './fault-points.ts';
 import { requireUsable } from './health.ts';
 import { withLunLock } from './lun-lock.ts';
+import { requireWholeLun } from './lun-size.ts';
 import { findLunUse, noteLunUse } from './lun-use.ts';
 import { describeThisHost, deviceSize, digestsOf, enter, refuseDuplicateInitiator } from './membership.ts';
 import { mountSr, unmountSr } from './mount.ts';
@@ -128,6 +129,7 @@ async function connectAndMount(
   try {
     // Check each path, because a path to another LUN would spread the filesystem over both.
     for (const { device: path } of paths) recogniseSr(await readSrContent(path), expected, path);
+    await requireWholeLun({ ...use, ...seen.reach }, device, recognised.label.totalSpace);
     stopAt('attach.checked');
     const { guardedDevice, guardLun } = await loadCluster();
     await guardLun(scsiId);

@@ -1,6 +1,5 @@
 /** Grows an SR to the size that its LUN has on the array. */
 import { statfsSync } from 'node:fs';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { waitsFor } from '../../../src/call/deadline.ts';
 import { PluginError } from '../../../src/smapi/errors.ts';
 import type { AttachedSr } from '../../attached/attached.ts';
@@ -8,19 +7,17 @@ import { listHosts } from '../../catalog/hosts.ts';
 import { splitLockTable } from '../../layout/gfs2-superblock.ts';
 import { changeCatalog } from '../../store/catalog.ts';
 import type { Growth } from '../driver/index.ts';
-import type { LunUse, SeenSizes } from '../driver/transport.ts';
 import { noteSpace } from './attach.ts';
 import { lunOf } from './detach.ts';
 import { stopAt } from './fault-points.ts';
 import { requireUsable } from './health.ts';
 import { withLunLock } from './lun-lock.ts';
+import { agreedSize } from './lun-size.ts';
 import { copyToLabel, describeThisHost, enter } from './membership.ts';
 import { findMount } from './mounts.ts';
 import { loadCluster, loadCommands } from './parts.ts';
 import { transportOf } from './transports.ts';
 
-/** Milliseconds until this host must see one size of the LUN through all paths. */
-const agreementTimeout = 30_000;
 /** Milliseconds for gfs2_grow, which writes the headers of all new resource groups. */
 const growTimeout = 300_000;
 
@@ -88,37 +85,4 @@ async function runGrow(sr: AttachedSr): Promise<void> {
       { cause: error },
     );
   }
-}
-
-/** Waits until READ CAPACITY, every path and the multipath map report the same size, in bytes. */
-async function agreedSize(use: LunUse): Promise<bigint> {
-  const { scsiId } = use;
-  waitsFor(`all paths to the LUN ${scsiId} to show one size`, agreementTimeout + 60_000);
-  const { rescan } = await transportOf(use);
-  for (const end = performance.now() + agreementTimeout; ; ) {
-    const sizes = await rescan(use);
-    const [size, ...others] = new Set(allSizes(sizes));
-    if (size !== undefined && others.length === 0) return size;
-    if (performance.now() > end) throw sizesDisagree(scsiId, sizes);
-    await sleep(1_000);
-  }
-}
-
-function allSizes({ paths, map }: SeenSizes): readonly bigint[] {
-  const ofPaths = paths.flatMap(({ reported, seen }) => [reported ?? -1n, seen]);
-  return map === undefined ? ofPaths : [...ofPaths, map.seen];
-}
-
-function sizesDisagree(scsiId: string, { paths, map }: SeenSizes): PluginError {
-  const parts = [
-    ...paths.map(
-      ({ name, reported, seen }) =>
-        `${name} has ${seen} bytes and the LUN answers ${reported ?? 'nothing'} there`,
-    ),
-    ...(map === undefined ? [] : [`the multipath map ${map.device} has ${map.seen} bytes`]),
-  ];
-  return new PluginError(
-    'SizesDisagree',
-    `This host sees more than one size of the LUN ${scsiId}: ${parts.join('; ')}; repair the path that is behind, and grow again.`,
-  );
 }
