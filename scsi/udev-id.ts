@@ -48,6 +48,11 @@ export interface InquiryStrings {
   readonly product: string;
 }
 
+/** The strings of standard INQUIRY data (SPC-4 6.6.2). */
+export function inquiryStrings(data: Uint8Array): InquiryStrings {
+  return { vendor: latin1(data.subarray(8, 16)), product: latin1(data.subarray(16, 32)) };
+}
+
 /**
  * Forms the SCSI id.
  *

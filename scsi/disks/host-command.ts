@@ -22,7 +22,7 @@ export interface Outcome {
 }
 
 // Checks the fields, because the bundle of `run.ts` has its own copy of the class.
-function isCommandError(error: unknown): error is CommandError {
+export function isCommandError(error: unknown): error is CommandError {
   return error instanceof Error && 'exitCode' in error && 'stderr' in error;
 }
 

@@ -1,10 +1,12 @@
 /** The SCSI id of a disk, from the kernel's memory or from the disk itself. */
-import { type InquiryStrings, type ScsiIdentity, scsiIdentity } from '../udev-id.ts';
-import { run } from './host-command.ts';
+import { inquiryStrings, type ScsiIdentity, scsiIdentity } from '../udev-id.ts';
+import { isCommandError, run } from './host-command.ts';
 import { type Disk, readDiskPage, readDiskStrings } from './sysfs.ts';
 
 /** Milliseconds for one command to a disk. */
 const timeout = 10_000;
+/** Exit codes of sg3_utils: illegal request, unknown command, a page that the disk does not list, and an answer with another page. */
+const noSuchPage = [5, 9, 83, 97];
 
 /** The SCSI id that the kernel remembers. The disk may have become another LUN since. */
 export function rememberedId(disk: Disk): string | undefined {
@@ -26,21 +28,22 @@ export function rememberedIdentity(disk: Disk): ScsiIdentity | undefined {
  * @throws CommandError if the disk does not answer.
  */
 export async function askId(device: string): Promise<string | undefined> {
-  const [inquiry, page83] = await Promise.all([
-    ask(device, []),
-    ask(device, ['--page=0x83']).catch(() => undefined),
-  ]);
+  const [inquiry, page83] = await Promise.all([ask(device, []), askPage(device, '83')]);
   const strings = inquiryStrings(inquiry);
   const identity = scsiIdentity(page83, undefined, strings);
   if (identity !== undefined) return identity.id;
-  const page80 = await ask(device, ['--page=0x80']).catch(() => undefined);
+  const page80 = await askPage(device, '80');
   return scsiIdentity(undefined, page80, strings)?.id;
 }
 
-/** The strings of standard INQUIRY data (SPC-4 6.6.2). */
-function inquiryStrings(data: Uint8Array): InquiryStrings {
-  const text = (from: number, to: number): string => Buffer.from(data.subarray(from, to)).toString('latin1');
-  return { vendor: text(8, 16), product: text(16, 32) };
+/** Undefined if the disk says that it has no such page. After any other error, the disk may have it. */
+async function askPage(device: string, page: '80' | '83'): Promise<Uint8Array | undefined> {
+  try {
+    return await ask(device, [`--page=0x${page}`]);
+  } catch (error) {
+    if (isCommandError(error) && noSuchPage.includes(error.exitCode ?? 0)) return undefined;
+    throw error;
+  }
 }
 
 async function ask(device: string, args: readonly string[]): Promise<Uint8Array> {

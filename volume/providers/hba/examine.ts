@@ -3,7 +3,7 @@
 import { isHeld } from '../../../scsi/disks/device-io.ts';
 import { askId } from '../../../scsi/disks/identity.ts';
 import { mapOf } from '../../../scsi/disks/multipath.ts';
-import { type Disk, readDiskState } from '../../../scsi/disks/sysfs.ts';
+import { type Disk, readDiskState, readSize } from '../../../scsi/disks/sysfs.ts';
 import { type OpenDevices, usesOf } from '../../../scsi/disks/users.ts';
 import { findContent } from '../../probe/content.ts';
 import { sentenceOf, sentences } from '../../probe/failures.ts';
@@ -30,7 +30,9 @@ const limit = 20_000;
  * @param open the processes that have disks open, listed before this call opened any.
  */
 export async function examineLun(lun: HostLun, open: OpenDevices): Promise<ExaminedLun> {
-  const running = lun.disks.filter((disk) => readDiskState(disk) === 'running');
+  const running = lun.disks
+    .filter((disk) => readDiskState(disk) === 'running')
+    .toSorted((a, b) => Number(readSize(a.name) === 0n) - Number(readSize(b.name) === 0n));
   if (running.length === 0) return { lun, problem: `no path to it works: ${describeStates(lun.disks)}` };
   const failures: unknown[] = [];
   const end = performance.now() + limit;
@@ -60,7 +62,7 @@ function describeStates(disks: readonly Disk[]): string {
  *
  * @param scsiId of the LUN to which the disk was a path.
  * @returns if the LUN has changed, the new LUN and how to fix this, without a full stop; otherwise undefined.
- * @throws CommandError if the disk does not answer.
+ * @throws CommandError or PluginError if the disk does not answer.
  */
 export async function describeReplacement(
   scsiId: string | undefined,
@@ -68,6 +70,11 @@ export async function describeReplacement(
 ): Promise<string | undefined> {
   const now = await askId(device);
   if (now === scsiId) return undefined;
+  if (now === undefined || now.startsWith('S')) {
+    // An unavailable port may lack the page with the id. It cannot read either, so it harms no other LUN.
+    const { readScsiDisk } = await import('../../../cluster/index.ts');
+    await readScsiDisk(device, ({ read }) => read(0, 4096));
+  }
   const who = now === undefined ? 'a LUN without a SCSI id' : `the LUN ${now}`;
   return `${device} now is ${who}; run "echo 1 >/sys/block/${device.slice('/dev/'.length)}/device/rescan" on this host`;
 }

@@ -41,10 +41,13 @@ export function listLuns(): readonly HostLun[] {
 }
 
 function describeLun(identity: ScsiIdentity | undefined, disks: readonly [Disk, ...Disk[]]): HostLun {
-  const [first] = disks;
+  // A path that was unavailable when the kernel found it has no size, and may lack pages.
+  const first = disks.find(({ name }) => readSize(name) > 0n) ?? disks[0];
+  const shown = describeDisk(first);
   const descriptions = disks.map(describeDisk);
-  const [shown = describeDisk(first)] = descriptions;
-  const differs = new Set(descriptions.map((each) => JSON.stringify(each))).size > 1;
+  const differs = (['vendor', 'product', 'serial'] as const).some(
+    (field) => new Set(descriptions.map((each) => each[field]).filter((text) => text !== '')).size > 1,
+  );
   return {
     ...{ identity, disks, size: readSize(first.name) },
     ...readDiskAttributes(first),

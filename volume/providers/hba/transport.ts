@@ -1,10 +1,12 @@
 /** LUNs that this host already has. This transport neither logs in nor out, and removes no disk. */
 
+import { basename } from 'node:path';
 import { readDevice, writeDevice } from '../../../scsi/disks/device-io.ts';
 import { mapOf, multipathDevice, restoreQueueing } from '../../../scsi/disks/multipath.ts';
-import { isRunning, listDiskPaths } from '../../../scsi/disks/paths.ts';
+import { type DiskPath, isRunning, listDiskPaths } from '../../../scsi/disks/paths.ts';
 import { describePaths } from '../../../scsi/disks/paths-health.ts';
-import { rescanLun } from '../../../scsi/disks/rescan.ts';
+import { rescanLun, rescanPath } from '../../../scsi/disks/rescan.ts';
+import { readSize } from '../../../scsi/disks/sysfs.ts';
 import { readOpenDevices } from '../../../scsi/disks/users.ts';
 import { hostUuid } from '../../../src/host-uuid.ts';
 import { PluginError } from '../../../src/smapi/errors.ts';
@@ -119,6 +121,7 @@ async function tryPaths(scsiId: string): Promise<Pick<OpenLun, 'paths' | 'warnin
         const replacement = await describeReplacement(scsiId, path.device);
         if (replacement !== undefined) return { path, replacement };
         await readScsiDisk(path.device, ({ read }) => read(0, 4096));
+        if (!(await hasSize(path))) return { path, problem: 'the kernel knows no size of it' };
         return { path };
       } catch (error) {
         return { path, problem: sentenceOf(error) };
@@ -137,6 +140,11 @@ async function tryPaths(scsiId: string): Promise<Pick<OpenLun, 'paths' | 'warnin
         : [`The path ${path.device} to the LUN ${scsiId} does not work now: ${problem}.`],
     ),
   };
+}
+
+/** A path that was unavailable when the kernel found it has the size 0 until a rescan. */
+async function hasSize(path: DiskPath): Promise<boolean> {
+  return readSize(basename(path.device)) > 0n || (await rescanPath(path)).seen > 0n;
 }
 
 function unreachable(scsiId: string, warnings: readonly string[]): PluginError {
