@@ -134,6 +134,7 @@ export async function releaseLun(scsiId: string): Promise<void> {
  * @throws PluginError `SRInUse` if hosts use the LUN now.
  */
 export async function takeLunOver(
+  scsiId: string,
   devices: readonly string[],
   { name, nodeId }: ClusterStatus,
 ): Promise<AsyncDisposable> {
@@ -141,7 +142,9 @@ export async function takeLunOver(
   const { keyOf } = await import('./reservations/keys.ts');
   const { takeOver } = await import('./reservations/take-over.ts');
   await using opened = new AsyncDisposableStack();
-  const paths = devices.map((device) => opened.adopt(new KernelPath(device, device), (path) => path.close()));
+  const paths = devices.map((device) =>
+    opened.adopt(new KernelPath(device, device, scsiId), (path) => path.close()),
+  );
   try {
     opened.use(await takeOver(paths, keyOf(name, nodeId)));
   } catch (error) {

@@ -40,7 +40,7 @@ export function clusterProblems(cluster: FoundCluster): readonly Problem[] {
       : [
           {
             kind: 'cluster',
-            sentence: `The LUN ${scsiId} ${state === 'held' ? 'takes no writes' : 'is not guarded against lost hosts'}: ${why}`,
+            sentence: `The LUN ${scsiId} ${['held', 'replaced'].includes(state) ? 'takes no writes' : 'is not guarded against lost hosts'}: ${why}`,
           },
         ],
   );

@@ -13,9 +13,9 @@ export interface GuardedLun {
   /**
    * `well`. `open`: registered, but every host can write. `held`: registered, but writes are suspended, because other hosts may be
    * fencing this one. `silent`: the LUN does not answer. `unknown`: no host is registered, and this one may have been fenced.
-   * `fenced`: the host is being reset. `unguarded`: the monitor does not answer.
+   * `replaced`: a path has led to another LUN, so writes are suspended. `fenced`: the host is being reset. `unguarded`: the monitor does not answer.
    */
-  readonly state: 'well' | 'open' | 'held' | 'silent' | 'unknown' | 'fenced' | 'unguarded';
+  readonly state: 'well' | 'open' | 'held' | 'silent' | 'replaced' | 'unknown' | 'fenced' | 'unguarded';
   /** The reason for any state but `well`. */
   readonly why?: string;
 }
@@ -23,6 +23,8 @@ export interface GuardedLun {
 /** A request. */
 export type Request =
   | { readonly call: 'guard'; readonly scsiId: string }
+  /** Registers new paths to a LUN now. Does nothing for a LUN that is not guarded. */
+  | { readonly call: 'check'; readonly scsiId: string }
   | { readonly call: 'release'; readonly scsiId: string }
   /** Removes stale registrations of other hosts from a LUN that they do not use any more. */
   | { readonly call: 'clear'; readonly scsiId: string }

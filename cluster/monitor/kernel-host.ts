@@ -1,9 +1,6 @@
 /** Connects the monitor to its host: to corosync, dlm and the kernel's paths. */
 
 import { existsSync, readFileSync } from 'node:fs';
-import { basename } from 'node:path';
-import { listDiskPaths } from '../../scsi/disks/paths.ts';
-import { readInstance } from '../../scsi/disks/sysfs.ts';
 import { hostPaths } from '../../src/host-paths.ts';
 import { log } from '../../src/posix/log.ts';
 import { readText } from '../../src/proc.ts';
@@ -18,13 +15,10 @@ import { resumeIo, suspendIo } from '../guard/suspendable-device.ts';
 import { hostFiles } from '../host-files.ts';
 import { configurationOf, formRecord, type MembersRecord, readRecord } from '../members/record.ts';
 import { tellFenced as sendAlert } from '../pool/alerts.ts';
-import { KernelPath, type LunPath } from '../reservations/index.ts';
 import type { ClusterFacts } from './contact.ts';
+import { admitPaths, leavePaths, pathsTo } from './kernel-paths.ts';
 import type { Host } from './monitor.ts';
 import { resetHost } from './reset.ts';
-
-/** The paths to each LUN. Their names differ from those of later disks with the same device. */
-const pathsOf = new Map<string, ReadonlyMap<string, KernelPath>>();
 
 /** The functions of the host for the monitor. */
 export const kernelHost: Host = {
@@ -32,6 +26,7 @@ export const kernelHost: Host = {
   joinGroup: () => joinGroup('gfs2-sr:monitors'),
   askCluster,
   pathsTo,
+  admitPaths,
   suspendWrites: suspendIo,
   resumeWrites: resumeIo,
   leavePaths,
@@ -92,22 +87,4 @@ async function askCluster(): Promise<ClusterFacts> {
 async function hostsGone(): Promise<readonly number[]> {
   const dlm = await askDlm().catch(() => undefined);
   return (dlm?.nodes ?? []).filter((node) => !node.member && !node.needsFencing).map(({ nodeId }) => nodeId);
-}
-
-function pathsTo(scsiId: string): readonly LunPath[] {
-  const before = pathsOf.get(scsiId) ?? new Map<string, KernelPath>();
-  const now = new Map(
-    listDiskPaths(scsiId).map(({ device, scsiAddress }) => {
-      const name = `${device} (SCSI ${scsiAddress}, inode ${readInstance(basename(device))})`;
-      return [name, before.get(name) ?? new KernelPath(name, device)];
-    }),
-  );
-  for (const [name, path] of before) if (!now.has(name)) void path.close();
-  pathsOf.set(scsiId, now);
-  return [...now.values()];
-}
-
-async function leavePaths(scsiId: string): Promise<void> {
-  await Promise.all([...(pathsOf.get(scsiId)?.values() ?? [])].map((path) => path.close()));
-  pathsOf.delete(scsiId);
 }

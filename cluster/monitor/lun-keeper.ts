@@ -12,12 +12,15 @@ import {
 import type { Contact } from './contact.ts';
 import { KeyedMutex } from './keyed-mutex.ts';
 import { type LunFacts, type LunStep, mustSuspend, nextStep } from './lun-decision.ts';
+import { isMappedAgain } from './lun-reader.ts';
 import type { LunRegistration } from './lun-registration.ts';
 import { WriteSuspension, type WriteSuspensionHost } from './write-suspension.ts';
 
 export interface LunKeeperHost extends WriteSuspensionHost {
   /** The current paths of this host to a LUN. */
   pathsTo(scsiId: string): readonly LunPath[];
+  /** Lets multipathd use only the paths with these names, without waiting for that. Absent on a host without multipath. */
+  admitPaths?(scsiId: string, registered: ReadonlySet<string>): void;
   /** Resets the host at once. */
   reset(why: string): void;
 }
@@ -76,17 +79,35 @@ export class LunKeeper {
     if (lun === undefined) return undefined;
     const before = performance.now();
     try {
-      await this.#reconcile(scsiId, lun, before);
+      if (lun.reader.replacement === undefined) await this.#reconcile(scsiId, lun, before);
     } catch (error) {
       lun.state = { state: 'silent', why: (error as Error).message };
       lun.silentSince ??= before;
     }
+    if (lun.reader.replacement !== undefined) {
+      lun.state = { state: 'replaced', why: lun.reader.replacement };
+      lun.silentSince ??= before;
+      await this.#keepFromOtherLun(scsiId);
+    }
     return lun.state.state;
+  }
+
+  /**
+   * Never resumes the writes, because gfs2 may have cached blocks of the other LUN, or counts blocks as written that went there. The reset
+   * waits for the right mapping, so that VMs on other SRs run until it helps.
+   */
+  async #keepFromOtherLun(scsiId: string): Promise<void> {
+    this.writes.suspend(scsiId);
+    if (await isMappedAgain(this.#host.pathsTo(scsiId)))
+      this.#host.reset(`Its filesystem may have used another LUN in place of ${scsiId}`);
   }
 
   async #reconcile(scsiId: string, lun: LunRegistration, before: number): Promise<void> {
     const paths = this.#host.pathsTo(scsiId);
-    const found = await readRegistrations(paths, lun.key);
+    const found = await lun.reader.read(paths, lun.key, () => {
+      log('error', `this host suspends its writes: ${lun.reader.replacement}`);
+      this.writes.suspend(scsiId);
+    });
     lun.silentSince = undefined;
     lun.reachedSince = undefined;
     lun.isReserved = found.reservation !== undefined;
@@ -170,6 +191,7 @@ export class LunKeeper {
     await lun.complete(paths, found);
     lun.wasMissing = false;
     lun.seenAt = before;
+    this.#host.admitPaths?.(scsiId, lun.registered);
     await lun.removeFenced(paths, found.others);
     if (mustSuspend(found, this.#contact.quorum)) {
       this.writes.suspend(scsiId);
@@ -179,7 +201,7 @@ export class LunKeeper {
       };
       return;
     }
-    this.writes.resumeIfSafe(scsiId, found.others.length, before);
+    if (lun.reader.replacement === undefined) this.writes.resumeIfSafe(scsiId, found.others.length, before);
     if (found.reservation !== undefined) lun.state = { state: 'well' };
     // An earlier state says why the LUN could not be reserved.
     else if (lun.state.state !== 'open') lun.state = { state: 'open', why: 'Its reservation has ended' };

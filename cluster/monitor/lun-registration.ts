@@ -14,9 +14,11 @@ import {
 } from '../reservations/index.ts';
 import { hostOf } from '../reservations/keys.ts';
 import type { Contact } from './contact.ts';
+import { LunReader } from './lun-reader.ts';
 
 export class LunRegistration {
   readonly key: Key;
+  readonly reader = new LunReader();
   /** When this host last saw its key on the LUN; monotonic. */
   seenAt = Number.NEGATIVE_INFINITY;
   /** Whether the key was missing, and no new registration has been finished since. */
@@ -39,6 +41,10 @@ export class LunRegistration {
   constructor(key: Key, contact: Contact) {
     this.key = key;
     this.#contact = contact;
+  }
+
+  get registered(): ReadonlySet<string> {
+    return this.#registered;
   }
 
   /** Registers all paths of a LUN that this host begins to use. */

@@ -153,6 +153,7 @@ export class Luns {
       this.#host.guarded.note(scsiId, lun.key);
       this.#keeper.luns.set(scsiId, lun);
       lun.state = { state: 'well' };
+      this.#host.admitPaths?.(scsiId, lun.registered);
     } catch (error) {
       await this.#leave(scsiId, lun.key);
       throw error;

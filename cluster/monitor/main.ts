@@ -101,6 +101,7 @@ async function answer(
   if (request.call === 'invite') return await invitations.make();
   if (request.call === 'doubt') return await monitor.mayHaveBeenLost();
   if (request.call === 'guard') await monitor.luns.guard(request.scsiId);
+  if (request.call === 'check') await monitor.luns.reach(request.scsiId);
   if (request.call === 'release') await monitor.luns.release(request.scsiId);
   if (request.call === 'clear') await monitor.luns.clear(request.scsiId);
   if (request.call === 'fence') await monitor.fence(request.host);

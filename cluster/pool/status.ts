@@ -82,7 +82,7 @@ function problemOf(
 function worstLun({ guardedLuns }: ClusterState): string | undefined {
   const lun = guardedLuns.find(({ state }) => state !== 'well');
   if (lun === undefined) return undefined;
-  return `the LUN ${lun.scsiId} ${lun.state === 'held' ? 'takes no writes' : 'is not guarded'}: ${lun.why ?? lun.state}`;
+  return `the LUN ${lun.scsiId} ${['held', 'replaced'].includes(lun.state) ? 'takes no writes' : 'is not guarded'}: ${lun.why ?? lun.state}`;
 }
 
 function mostCommon(values: readonly string[]): string | undefined {

@@ -4,12 +4,14 @@ import type { LunPath, ScsiAnswer } from './lun-path.ts';
 /** A path for a long series of commands that can be cancelled between two of them. */
 export class CancellablePath implements LunPath {
   readonly name: string;
+  readonly scsiId: string | undefined;
   readonly #path: LunPath;
   readonly #check: () => void;
 
   /** @param check runs before each command, and throws to cancel the rest. */
   constructor(path: LunPath, check: () => void) {
     this.name = path.name;
+    this.scsiId = path.scsiId;
     this.#path = path;
     this.#check = check;
   }

@@ -7,6 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { getSystemErrorMap } from 'node:util';
 import { parseSense, type Transfer } from 'node-iscsi-initiator';
 import { nativeFile } from '../../src/addon.ts';
+import { hostPaths } from '../../src/host-paths.ts';
 import { listFolder, readText } from '../../src/proc.ts';
 import type { LunPath, ScsiAnswer } from './lun-path.ts';
 
@@ -26,6 +27,7 @@ interface Waiting {
  */
 export class KernelPath implements LunPath {
   readonly name: string;
+  readonly scsiId: string | undefined;
   readonly #device: string;
   #process: ChildProcessByStdio<Writable, Readable, null> | undefined;
   #received = Buffer.alloc(0);
@@ -36,13 +38,14 @@ export class KernelPath implements LunPath {
    * @param name that no later disk of the same device has.
    * @param device such as `/dev/sdb`.
    */
-  constructor(name: string, device: string) {
+  constructor(name: string, device: string, scsiId?: string) {
     this.name = name;
+    this.scsiId = scsiId;
     this.#device = device;
   }
 
   get isInUse(): boolean {
-    const disk = `/sys/block/${basename(this.#device)}`;
+    const disk = `${hostPaths.sys}/block/${basename(this.#device)}`;
     // The kernel keeps writes for a lost target until it sets the disk offline.
     const isOffline = readText(`${disk}/device/state`)?.includes('offline') === true;
     return !isOffline && listFolder(`${disk}/holders`).length > 0;

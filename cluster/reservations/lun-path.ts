@@ -13,6 +13,8 @@ export interface ScsiAnswer {
 export interface LunPath {
   /** Unique, also among later paths. */
   readonly name: string;
+  /** The LUN to which the path must lead. Undefined for a disk that is only examined. */
+  readonly scsiId?: string | undefined;
   /** Whether writes to the LUN may be in flight on this path, also if it does not answer. */
   readonly isInUse: boolean;
   /** Sends a command once. Rejects if the LUN does not answer by this path. */

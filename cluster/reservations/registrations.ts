@@ -20,6 +20,7 @@ import {
   unregisterBy,
 } from './commands.ts';
 import { placeholderKey } from './keys.ts';
+import { isReplaced, requireSameLun } from './lun-identity.ts';
 import type { LunPath } from './lun-path.ts';
 
 /** The registrations on a LUN. */
@@ -77,7 +78,7 @@ export async function registerAll(paths: readonly LunPath[], own: Key): Promise<
   const results = await registerEach(paths, own);
   for (const [index, result] of results.entries()) {
     if (result.status === 'fulfilled') continue;
-    if (result.reason instanceof NoRoom) throw result.reason;
+    if (result.reason instanceof NoRoom || isReplaced(result.reason)) throw result.reason;
     const hasAnswered = result.reason instanceof PluginError;
     if (!hasAnswered && paths[index]?.isInUse === true) throw silent(result.reason);
   }
@@ -96,6 +97,7 @@ class NoRoom extends PluginError {
 function registerEach(paths: readonly LunPath[], own: Key): Promise<readonly PromiseSettledResult<string>[]> {
   return Promise.allSettled(
     paths.map(async (path) => {
+      await requireSameLun(path);
       const before = await askRegistered(path);
       const outcome = await registerBy(path, own);
       if (outcome === 'no room') throw new NoRoom(path);

@@ -1,5 +1,6 @@
 /** Behaviour of real arrays that tgt and LIO do not have, with a fake LUN. */
-import { beforeEach, expect, it } from 'vitest';
+import { setImmediate as turn } from 'node:timers/promises';
+import { beforeEach, describe, expect, it } from 'vitest';
 import { guardedLuns } from '../../cluster/guard/guarded-luns.ts';
 import { Contact } from '../../cluster/monitor/contact.ts';
 import { Luns } from '../../cluster/monitor/luns.ts';
@@ -99,7 +100,11 @@ it('does not reserve a LUN that has forgotten two hosts, and has no room for all
 });
 
 /** The LUNs of node 1 of three. `registerUsers` stands for the other hosts, and answers the nodes that have registered. */
-function startHost(paths: readonly FakePath[], registerUsers: (contact: Contact) => Promise<number[]>): Luns {
+function startHost(
+  paths: readonly FakePath[],
+  registerUsers: (contact: Contact) => Promise<number[]>,
+  kernel = { isSuspended: false, isReset: false },
+): Luns {
   const contact = new Contact();
   const facts = { name: 'test', nodeId: 1, hosts: 3, twoNode: false, quorate: true, gone: [] };
   contact.facts = {
@@ -118,9 +123,9 @@ function startHost(paths: readonly FakePath[], registerUsers: (contact: Contact)
     leavePaths: async () => {},
     storageTimeout: 1000,
     hasLeftoverLocks: async () => false,
-    reset: () => {},
-    suspendWrites: async () => {},
-    resumeWrites: async () => {},
+    reset: () => void Object.assign(kernel, { isReset: true }),
+    suspendWrites: async () => void Object.assign(kernel, { isSuspended: true }),
+    resumeWrites: async () => void Object.assign(kernel, { isSuspended: false }),
   };
   return new Luns(host, contact);
 }
@@ -225,4 +230,57 @@ it('lets a host write that was lost for a moment, and has missed the request to 
   await luns.guard('lun1');
   expect([lun.takesWrite('others'), lun.takesWrite('a third')]).toEqual([true, false]);
   await luns.release('lun1');
+});
+
+describe("an array gives the LUN's number to another LUN", () => {
+  it.each([
+    ['all paths', [0, 1]],
+    ['the first path', [0]],
+    ['the second path', [1]],
+  ])('on %s: the host leaves that LUN alone, and is reset when its own is back', async (_paths, indexes) => {
+    const [foreign, kernel] = [new FakeLun('foreign'), { isSuspended: false, isReset: false }];
+    const moved = [a, b].filter((_, index) => indexes.includes(index));
+    const luns = startHost([a, b], async () => [1], kernel);
+    const look = async (): Promise<void> => {
+      await luns.reach('lun1');
+      await turn();
+    };
+    await luns.guard('lun1');
+    for (const path of moved) path.lun = foreign;
+    await look();
+    expect(kernel).toEqual({ isSuspended: true, isReset: false });
+    await look();
+    await expect(luns.guard('lun1')).rejects.toThrow('leads to the LUN 1foreign, and not to 1fake');
+    expect(luns.list).toMatchObject([{ state: 'replaced' }]);
+    expect([foreign.asked, kernel]).toEqual([[], { isSuspended: true, isReset: false }]);
+    for (const path of moved) path.lun = lun;
+    await look();
+    expect(kernel).toEqual({ isSuspended: true, isReset: true });
+    await luns.release('lun1');
+  });
+
+  it('before an attach, which is refused', async () => {
+    const foreign = new FakeLun('foreign');
+    b.lun = foreign;
+    await expect(startHost([a, b], async () => [1]).guard('lun1')).rejects.toMatchObject({
+      name: 'LunReplaced',
+    });
+    expect([foreign.keys.size, lun.keys.size]).toEqual([0, 0]);
+  });
+
+  it.each([
+    ['has no page with the id', check(5, 0x24)],
+    ['sends the id of its LUN 0', { status: 0, data: Buffer.from('7f830008020100044c554e30', 'hex') }],
+  ])('is not assumed if a port %s', async (_what, answer) => {
+    const kernel = { isSuspended: false, isReset: false };
+    const luns = startHost([a, b], async () => [1], kernel);
+    await luns.guard('lun1');
+    a.says = () => answer;
+    await luns.reach('lun1');
+    expect([luns.list, kernel]).toEqual([
+      [{ scsiId: 'lun1', state: 'well' }],
+      { isSuspended: false, isReset: false },
+    ]);
+    await luns.release('lun1');
+  });
 });

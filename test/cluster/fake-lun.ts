@@ -19,6 +19,8 @@ export function check(key: number, asc: number, ascq = 0): ScsiAnswer {
 }
 
 export class FakeLun {
+  /** Its T10 vendor id, without the type digit of udev. */
+  readonly designator: string;
   /** The key of each path. */
   readonly keys = new Map<string, string>();
   /** The service actions that it has received. */
@@ -41,6 +43,10 @@ export class FakeLun {
   /** How often the queued commands of each registration were aborted, and those of all. */
   readonly #aborts = new Map<string, number>();
   #restarts = 0;
+
+  constructor(designator = 'fake') {
+    this.designator = designator;
+  }
 
   /** Forgets all registrations unless it was told to keep them. */
   losePower(): void {
@@ -74,6 +80,13 @@ export class FakeLun {
     const [operation = 0, second = 0] = block;
     const place = (): string => block.subarray(2, 10).join();
     switch (operation) {
+      case 0x12: {
+        const { length } = this.designator;
+        return {
+          status: 0,
+          data: Buffer.from([0, 0x83, 0, 4 + length, 2, 1, 0, length, ...Buffer.from(this.designator)]),
+        };
+      }
       case 0x5e:
         return { status: 0, data: second === 0 ? this.#describeKeys() : this.#describeHolder() };
       case 0x5f: {
@@ -147,7 +160,9 @@ export class FakeLun {
 export class FakePath implements LunPath {
   readonly isInUse = true;
   readonly name: string;
-  readonly #lun: FakeLun;
+  readonly scsiId: string;
+  /** The array can give the path's LUN number to another LUN. */
+  lun: FakeLun;
   readonly #registration: string;
   /** Returns an answer of the port itself, if it has one. */
   says: (action: number) => ScsiAnswer | undefined = () => undefined;
@@ -155,12 +170,13 @@ export class FakePath implements LunPath {
   /** @param registration another path's name, if the array keeps one registration for both. */
   constructor(name: string, lun: FakeLun, registration = name) {
     this.name = name;
-    this.#lun = lun;
+    this.scsiId = `1${lun.designator}`;
+    this.lun = lun;
     this.#registration = registration;
   }
 
   async command(block: Uint8Array, { dataOut }: { readonly dataOut?: Uint8Array } = {}): Promise<ScsiAnswer> {
     const action = block[0] === 0x5f ? (block[1] ?? 0) & 31 : -1;
-    return this.says(action) ?? this.#lun.answer(this.#registration, block, dataOut);
+    return this.says(action) ?? this.lun.answer(this.#registration, block, dataOut);
   }
 }

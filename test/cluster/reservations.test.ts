@@ -2,6 +2,7 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import {
   fenceOnLun,
   forgetFence,
+  type LunPath,
   leaveLun,
   preempt,
   readRegistrations,
@@ -31,6 +32,20 @@ async function connect(name: string): Promise<SessionPath> {
 }
 
 describe('a LUN with reservations, of a real tgtd', () => {
+  test('gets no registration by a path that was made for another LUN', async () => {
+    const session = await connect('a');
+    const pathTo = (scsiId: string): LunPath => ({
+      ...{ name: 'a', isInUse: true, scsiId },
+      command: (block, transfer) => session.command(block, transfer),
+    });
+    // tgt forms the id from the numbers of the target and the LUN.
+    await expect(register([pathTo('360000000000000000e00000000010002')], keyA)).rejects.toMatchObject({
+      name: 'LunReplaced',
+    });
+    expect(await readRegistrations([session], keyA)).toMatchObject({ own: 0 });
+    expect(await register([pathTo('360000000000000000e00000000010001')], keyA)).toEqual(['a']);
+  });
+
   test('takes writes by every path of the hosts that are registered, and by no other', async () => {
     const [a1, a2, b, stranger] = [
       await connect('a'),

@@ -32,3 +32,8 @@ it('are new ones where a disk has come back, which nobody has registered yet', (
   expect(after).toHaveLength(3);
   expect(after.filter((name) => before.includes(name))).toHaveLength(2);
 });
+
+it("include a disk that the LUN's multipath map uses, also if the kernel knows it by another id", () => {
+  sys.addMap('dm-3', 'sr', `mpath-3${naa}`, ['sdb', 'sde']);
+  expect(namesNow().join()).toContain('/dev/sde');
+});

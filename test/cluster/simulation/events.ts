@@ -1,4 +1,5 @@
 /** Random faults of a simulated pool. */
+import { FakeLun } from '../fake-lun.ts';
 import { tokenTimeout } from './corosync.ts';
 import { storageTimeout } from './host.ts';
 import type { Pool } from './pool.ts';
@@ -107,6 +108,17 @@ const kinds = {
     noteLostPath(pool);
     return () => {
       path.state = 'well';
+    };
+  },
+  "the array gives the number of a host's LUN to another LUN": (pool, event) => {
+    const [host, { id, lun }, foreign] = [hostOf(pool, event), lunOf(pool, event), new FakeLun('foreign')];
+    const paths = host.paths.get(id)?.slice(event.path) ?? [];
+    foreign.onChange = () => pool.events === 1 && pool.fault(`host${host.id} registers on another LUN`);
+    for (const path of paths) path.target = foreign;
+    host.mayLose = true;
+    pool.hasStorageFault = true;
+    return () => {
+      for (const path of paths) path.target = lun;
     };
   },
   'a host loses the storage': cutStorage,

@@ -7,6 +7,8 @@ import type { SimulatedLun, SimulatedPath } from './storage.ts';
 const attachPause = 5_000;
 /** Until an admin restarts a host that has lost an SR without a fence. */
 const adminTime = 300_000;
+/** Until the monitor has checked each path. */
+const checkTime = 4_000;
 /** Linux aborts a slower write. */
 const slowWrite = 14_000;
 
@@ -18,6 +20,7 @@ export class Guest {
   readonly #host: SimulatedHost;
   readonly #life: string;
   readonly #lun: SimulatedLun;
+  #straysSince: number | undefined;
 
   constructor(pool: Pool, host: SimulatedHost, lun: SimulatedLun) {
     this.#pool = pool;
@@ -72,6 +75,10 @@ export class Guest {
 
   #write(path: SimulatedPath, { isLate = false } = {}): void {
     const [pool, { id, lun, replayed, weather }] = [this.#pool, this.#lun];
+    if (path.target !== lun) {
+      this.#writeElsewhere(path);
+      return;
+    }
     if (!lun.takesWrite(path.registration)) {
       // A port that gets the LUN later can be used before the monitor has registered it (docs/fencing.md).
       const hasSilentPath = this.#host.paths.get(id)?.some(({ state }) => state === 'silent') === true;
@@ -88,6 +95,14 @@ export class Guest {
     };
     if (weather.slowness === 0) land();
     else pool.clock.after(pool.random.below(slowWrite), land);
+  }
+
+  /** Writes reach another LUN until the monitor's next check (docs/fencing.md). */
+  #writeElsewhere({ name }: SimulatedPath): void {
+    const pool = this.#pool;
+    this.#straysSince ??= pool.clock.now;
+    if (pool.events === 1 && pool.clock.now - this.#straysSince > checkTime)
+      pool.fault(`host${this.#host.id} keeps writing to another LUN by ${name}`);
   }
 
   #loseSr(isLate: boolean): void {

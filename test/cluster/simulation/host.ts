@@ -238,6 +238,7 @@ export class SimulatedHost {
       pathsTo: (scsiId: string) =>
         (this.paths.get(scsiId) ?? []).map((path) => ({
           name: path.name,
+          scsiId: path.scsiId,
           isInUse: path.isInUse,
           command: async (...words: Parameters<SimulatedPath['command']>) => {
             await awake();

@@ -20,6 +20,8 @@ export const rules: Readonly<Record<string, Removal>> = {
     '!hasAnswered &&',
     'false &&',
   ],
+  'check the id of the path that answers': ['monitor/lun-reader.ts', 'await identify(path);', ''],
+  'check the ids of the other paths': ['monitor/lun-reader.ts', '!path.isInUse ||', 'true ||'],
   'reserve the LUN': ['reservations/registrations.ts', 'await reserveBy(path, own);', 'return;'],
   'reserve only after all hosts are registered': [
     'monitor/lun-keeper.ts',

@@ -32,7 +32,7 @@ export interface SimulatedLun {
 /** @param isPolite whether the LUN has none of the habits. */
 export function makeLun(id: string, random: Random, isPolite: boolean): SimulatedLun {
   const hasHabit = (): boolean => random.below(4) === 0 && !isPolite;
-  const lun = new FakeLun();
+  const lun = new FakeLun(id);
   lun.hasAptpl = !hasHabit();
   lun.overwritesInPlace = !hasHabit();
   const weather = { isSilent: false, isRough: false, slowness: 0 };
@@ -66,6 +66,19 @@ export class SimulatedPath implements LunPath {
     this.#clock = clock;
     this.#random = random;
     this.#lun = lun;
+  }
+
+  get scsiId(): string {
+    return this.#path.scsiId;
+  }
+
+  /** The LUN to which the array has given this path's LUN number. */
+  get target(): FakeLun {
+    return this.#path.lun;
+  }
+
+  set target(lun: FakeLun) {
+    this.#path.lun = lun;
   }
 
   get isInUse(): boolean {

@@ -84,7 +84,7 @@ async function takeOver(seen: SeenLun, uuid: string): Promise<void> {
     const { device, paths } = connected;
     const devices = paths.map((path) => path.device);
     for (const path of devices) await requireSame(path, uuid);
-    await using _ = await takeLunOver(devices, cluster);
+    await using _ = await takeLunOver(scsiId, devices, cluster);
     stopAt('adopt.taken');
     await renameLockTable(device, lockTable);
     stopAt('adopt.renamed');
