@@ -38,6 +38,8 @@ constexpr long kSpareAfter = 250;
 constexpr long kSurplusLimit = 20'000;
 constexpr long kFirstLimit = 2'000;
 constexpr long kIdleLimit = 300'000;
+// On an overloaded host the calls of one operation are far apart. There, this many starts replace kFirstLimit.
+constexpr long kFirstStarts = 10;
 // Time after a call until one process prepares itself.
 constexpr long kPause = 1'000;
 // Time for a process to react. A process that is stopped by a signal has much less.
@@ -229,7 +231,8 @@ class Keeper {
     const bool last = std::count_if(processes_.begin(), processes_.end(),
                                     [](const Process& each) { return each.state == State::kIdle; }) == 1;
     const long calls = std::min(calls_, 100L);
-    const long limit = last ? std::min(kIdleLimit, kFirstLimit * calls * calls) : kSurplusLimit;
+    const long first = std::max(kFirstLimit, kFirstStarts * start_time_);
+    const long limit = last ? std::min(kIdleLimit, first * calls * calls) : kSurplusLimit;
     if (Now() - since(*longest) >= limit) Forget(longest);
     return !processes_.empty();
   }
@@ -251,6 +254,7 @@ class Keeper {
   void Receive(std::vector<Process>::iterator process) {
     char word = 0;
     if (recv(process->channel, &word, 1, MSG_DONTWAIT) == 1) {
+      if (process->state == State::kStarting) start_time_ = Now() - process->since;
       process->Change(word == 'i' ? State::kIdle : State::kBusy);
       return;
     }
@@ -273,6 +277,8 @@ class Keeper {
   bool failed_ = false;
   std::vector<Process> processes_;
   long calls_ = 0;
+  // How long the last process took to start.
+  long start_time_ = 0;
   // When the last call came.
   long called_ = Now();
   // When no caller had to wait.
