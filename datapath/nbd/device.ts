@@ -6,7 +6,7 @@ import { waitsFor } from '../../src/call/deadline.ts';
 import { programName, readLines } from '../../src/proc.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
 import { findHolders } from '../block-device/holders.ts';
-import { disconnect, nbdKernel, setDisconnectOnClose, sizeOf } from './kernel.ts';
+import { deviceSize, disconnect, nbdKernel, setDisconnectOnClose, sizeOf } from './kernel.ts';
 import {
   devicesOfXapi,
   hasClaimed,
@@ -91,7 +91,7 @@ export async function connectNbd(
   );
   const device = { number, size, socket, client: nbdKernel.clientOf(number) ?? '' };
   const found = sizeOf(number);
-  if (found === size) return device;
+  if (found === deviceSize(size)) return device;
   await dropNbd(device);
   throw new PluginError(
     'NbdFailed',
@@ -116,7 +116,7 @@ export function isConnected({ number, size, socket, client }: NbdDevice): boolea
   // A call chose this device and died before it recorded the connection. Another disk of the same size may
   // have taken the device since then. In that case, our server has no client.
   return (
-    sizeOf(number) === size &&
+    sizeOf(number) === deviceSize(size) &&
     countClients(socket) > 0 &&
     (isClaimed === true || !existsSync(`/proc/${now}`) || programName(Number(now)) === 'nbd-client')
   );

@@ -22,6 +22,7 @@ import {
   nbdPath,
 } from './device.ts';
 import type { DeviceChange } from './device-change.ts';
+import { deviceSize } from './kernel.ts';
 import { createMap, devicesBelow, hasMaps, mapAbove, mapDevice, removeMap, removeUnusedMap } from './map.ts';
 import { canReconfigure, reconfiguration } from './reconfigure.ts';
 import { laterDevices, remapping } from './remap.ts';
@@ -31,7 +32,7 @@ const closeTimeout = 5_000;
 
 /** A disk's block device, or one that will be connected. */
 export interface DiskDevice extends NbdDevice {
-  /** The device-mapper device on top, which users open instead if the kernel cannot grow NBD devices. */
+  /** The device-mapper device on top, which users open instead if the kernel cannot give NBD devices every size at any time. */
   readonly map?: string;
   /** The kernel's name of the map, such as `dm-3`. Absent until the map exists, and in records of earlier versions. */
   readonly mapNode?: string | undefined;
@@ -50,10 +51,10 @@ export async function connectDevice(
   canGrow: boolean,
   note: (device: DiskDevice) => void,
 ): Promise<DiskDevice> {
-  // The name is random, because a map that lost its disk may still exist.
-  const map =
-    canGrow && !canReconfigure() && hasMaps() ? { map: `gfs2-sr-${randomBytes(8).toString('hex')}` } : {};
+  let map: Pick<DiskDevice, 'map'> = {};
   const connected = await connectNbd(server, (chosen) => {
+    // The name is random, because a map that lost its disk may still exist.
+    if (needsMap(chosen.size, canGrow)) map = { map: `gfs2-sr-${randomBytes(8).toString('hex')}` };
     note({ ...chosen, ...map });
     hideDevices(key, [`nbd${chosen.number}`]);
     faultPoint('activate.chosen');
@@ -61,7 +62,7 @@ export async function connectDevice(
   let device: DiskDevice = { ...connected, ...map };
   faultPoint('activate.connected');
   note(device);
-  if (device.map !== undefined) await createMap(device.map, device);
+  if (device.map !== undefined) await createMap(device.map, device, server.readOnly);
   faultPoint('activate.mapped');
   if (device.map !== undefined) {
     device = { ...device, mapNode: mapAbove(device.map, device) };
@@ -70,6 +71,11 @@ export async function connectDevice(
   publishDevice(key, device);
   faultPoint('activate.linked');
   return device;
+}
+
+/** A missing dmsetup only prevents growth, unless the NBD device is larger than its disk. */
+function needsMap(size: number, canGrow: boolean): boolean {
+  return deviceSize(size) !== size || (canGrow && !canReconfigure() && hasMaps());
 }
 
 /** The path of a disk's device. */

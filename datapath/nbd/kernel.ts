@@ -54,7 +54,7 @@ export const nbdKernel: NbdKernel = {
   },
   connect(number, { fd, size, flags }, readOnly) {
     const connection = [
-      u64(attributes.size, size),
+      u64(attributes.size, deviceSize(size)),
       u64(attributes.blockSize, 512),
       u64(attributes.serverFlags, flags | (readOnly ? readOnlyFlag : 0)),
       ...requestTimeout(),
@@ -63,6 +63,15 @@ export const nbdKernel: NbdKernel = {
     return execute(commands.connect, number, connection, [EBUSY]);
   },
 };
+
+/**
+ * The bytes of the device for a disk. Linux before 5.3 rounds a size down to 1024 bytes before it reads the block size
+ * (nbd_genl_connect). So the device gets one more sector there, and a map must hide that.
+ */
+export function deviceSize(diskSize: number, kernel = release()): number {
+  const [major = 0, minor = 0] = kernel.split('.').map(Number);
+  return major < 5 || (major === 5 && minor < 3) ? Math.ceil(diskSize / 1024) * 1024 : diskSize;
+}
 
 /** The bytes of a device. */
 export function sizeOf(number: number): number {

@@ -46,12 +46,20 @@ export function devicesBelow(name: string, known?: string): readonly string[] {
 }
 
 /**
- * Makes a map that covers a whole device.
+ * Makes a map that covers the disk of a device.
  *
  * @throws CommandError with the words of dmsetup, as all functions below.
  */
-export async function createMap(name: string, device: NbdDevice): Promise<void> {
-  await dmsetup('create', name, '--uuid', privateUuid(name), '--table', table(device));
+export async function createMap(name: string, device: NbdDevice, readOnly: boolean): Promise<void> {
+  await dmsetup(
+    'create',
+    name,
+    ...(readOnly ? ['--readonly'] : []),
+    '--uuid',
+    privateUuid(name),
+    '--table',
+    table(device),
+  );
 }
 
 /** Suspends new requests to a map, and waits for the running ones. */
