@@ -13,6 +13,7 @@ import { changeCatalog } from '../../store/catalog.ts';
 import { identifyDamaged } from '../../store/identify.ts';
 import type { Configuration } from '../driver/index.ts';
 import type { Transport } from '../driver/transport.ts';
+import { askBusyDaemons } from './busy-daemons.ts';
 import { attempt, type ConnectedLun, connectLun } from './connect.ts';
 import { readSrContent } from './device-label.ts';
 import { stopAt } from './fault-points.ts';
@@ -56,7 +57,7 @@ export async function attachSr(configuration: Configuration, uuid: string): Prom
       await attempt(`the missing paths of the SR ${uuid} were not logged in to`, () => reconnect(place));
       return attached(identity);
     }
-    return attached(await connectAndMount(place, await requireCluster(), extendDeadline));
+    return attached(await connectAndMount(place, await askBusyDaemons(requireCluster), extendDeadline));
   });
 }
 
@@ -85,7 +86,7 @@ async function confirm({ configuration, transport, scsiId, uuid }: SrPlace): Pro
   const { guardLun, requireCluster } = await loadCluster();
   const use = findLunUse(uuid);
   if (use !== undefined) await requireUsable(path, use, 'attached');
-  const cluster = await requireCluster();
+  const cluster = await askBusyDaemons(requireCluster);
   await guardLun(scsiId);
   const content = await readSrContent(device);
   const { lockTable } = recogniseSr(content, { uuid, scsiId, cluster: cluster.name }, device);
@@ -174,14 +175,14 @@ async function checkInitiatorName({ label, lockTable }: RecognisedSr, self: SrHo
   const others = label.hosts ?? {};
   if (Object.keys(others).length === 0) return;
   const { lockspaceMembers } = await loadCluster();
-  const members = await lockspaceMembers(splitLockTable(lockTable).filesystem);
+  const members = await askBusyDaemons(() => lockspaceMembers(splitLockTable(lockTable).filesystem));
   refuseDuplicateInitiator(others, members, self);
 }
 
 /** Records this host in the SR, and the SR's sizes on this host. */
 async function register(uuid: string, device: string, self: SrHost, lockTable: string): Promise<SrIdentity> {
   const { lockspaceMembers } = await loadCluster();
-  const members = await lockspaceMembers(splitLockTable(lockTable).filesystem);
+  const members = await askBusyDaemons(() => lockspaceMembers(splitLockTable(lockTable).filesystem));
   const path = mountPath(uuid);
   const identity = await identifyDamaged({ path, uuid }, () =>
     changeCatalog(
