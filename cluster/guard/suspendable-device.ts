@@ -38,7 +38,7 @@ export async function createSuspendable(scsiId: string, below: string): Promise<
     await removeSuspendable(scsiId);
   } catch (error) {
     // The kernel still mounts it for a call that has given up.
-    if (findSuspendable(scsiId) !== undefined) return path;
+    if (findDevice(scsiId) !== undefined) return path;
     throw error;
   }
   await awaitLink(below);
@@ -56,12 +56,12 @@ export async function createSuspendable(scsiId: string, below: string): Promise<
 
 /** Removes the device after the unmount. Does nothing if there is none. */
 export async function removeSuspendable(scsiId: string): Promise<void> {
-  if (findSuspendable(scsiId) !== undefined) await dmsetup('remove', '--retry', nameOf(scsiId));
+  if (findDevice(scsiId) !== undefined) await dmsetup('remove', '--retry', nameOf(scsiId));
 }
 
 /** Makes all requests to a LUN wait. */
 export async function suspendIo(scsiId: string): Promise<void> {
-  if (findSuspendable(scsiId) !== undefined && !isSuspended(scsiId)) await suspend(nameOf(scsiId));
+  if (findDevice(scsiId) !== undefined && !isSuspended(scsiId)) await suspend(nameOf(scsiId));
 }
 
 /** Does the same by the number of the mounted device, such as `253:3`. Does nothing for other devices. */
@@ -97,7 +97,7 @@ export async function resumeIo(scsiId: string): Promise<void> {
 
 /** Makes the device as large as its LUN. */
 export async function growSuspendable(scsiId: string): Promise<void> {
-  const device = findSuspendable(scsiId);
+  const device = findDevice(scsiId);
   if (device === undefined) return;
   const [below = ''] = listFolder(`/sys/block/${device}/slaves`);
   await dmsetup('load', nameOf(scsiId), '--table', tableOn(below));
@@ -109,23 +109,23 @@ export async function growSuspendable(scsiId: string): Promise<void> {
 
 /** The number of a LUN's device, such as `253:3`. */
 export function deviceNumberOf(scsiId: string): string | undefined {
-  const device = findSuspendable(scsiId);
+  const device = findDevice(scsiId);
   return device && readText(`/sys/block/${device}/dev`);
 }
 
 function isSuspended(scsiId: string): boolean {
-  const device = findSuspendable(scsiId);
+  const device = findDevice(scsiId);
   return device !== undefined && readText(`/sys/block/${device}/dm/suspended`) === '1';
 }
 
 /** The kernel's name of the device, such as `dm-3`. */
-export function findSuspendable(scsiId: string): string | undefined {
+function findDevice(scsiId: string): string | undefined {
   const name = nameOf(scsiId);
   return listFolder('/sys/block').find((device) => readText(`/sys/block/${device}/dm/name`) === name);
 }
 
 /** The name has a hash, because an array can put any text into a SCSI id. */
-function nameOf(scsiId: string): string {
+export function nameOf(scsiId: string): string {
   return `${prefix}${createHash('sha256').update(scsiId).digest('hex').slice(0, 16)}`;
 }
 

@@ -1,10 +1,9 @@
 /** The kernel's paths to the LUNs of the monitor. */
 import { rememberedId } from '../../scsi/disks/identity.ts';
-import { mapOf } from '../../scsi/disks/multipath.ts';
-import { type Disk, listSys, readAllDisks, readInstance } from '../../scsi/disks/sysfs.ts';
+import { type Disk, listSys, readAllDisks, readInstance, readMap } from '../../scsi/disks/sysfs.ts';
 import { log } from '../../src/posix/log.ts';
 import * as admission from '../guard/path-admission.ts';
-import { findSuspendable } from '../guard/suspendable-device.ts';
+import { nameOf as suspendableName } from '../guard/suspendable-device.ts';
 import { KernelPath, type LunPath } from '../reservations/index.ts';
 
 /** The paths to each LUN, by their names. */
@@ -57,8 +56,10 @@ function nameOf({ name, scsiAddress }: Disk): string {
 
 /** Includes every disk below the mounted device. After a rescan, the kernel may know such a disk by another id. */
 function disksOf(scsiId: string): readonly Disk[] {
-  const uppers = [mapOf(scsiId)?.device, findSuspendable(scsiId)];
+  // Starts at the disks, because a host can have hundreds of maps.
   const isBelow = ({ name }: Disk): boolean =>
-    listSys(`block/${name}/holders`).some((upper) => uppers.includes(upper));
+    listSys(`block/${name}/holders`)
+      .map((upper) => readMap(upper))
+      .some((map) => map?.uuid === `mpath-${scsiId}` || map?.name === suspendableName(scsiId));
   return readAllDisks().filter((disk) => rememberedId(disk) === scsiId || isBelow(disk));
 }

@@ -1,6 +1,7 @@
 /** The size of a LUN on this host. The kernel remembers the size from the time when it found the LUN. */
+import { basename } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { deviceName, readSize } from '../../../scsi/disks/sysfs.ts';
+import { readSize } from '../../../scsi/disks/sysfs.ts';
 import { waitsFor } from '../../../src/call/deadline.ts';
 import { PluginError } from '../../../src/smapi/errors.ts';
 import type { LunUse, SeenSizes } from '../driver/transport.ts';
@@ -33,7 +34,8 @@ export async function agreedSize(use: LunUse): Promise<bigint> {
  */
 export async function requireWholeLun(use: LunUse, device: string, needed: bigint): Promise<void> {
   const sizes = await (await transportOf(use)).rescan(use);
-  const size = readSize(deviceName(device) ?? '');
+  // The link of a map may not exist yet.
+  const size = sizes.map?.seen ?? readSize(basename(device));
   if (sizes.paths.some(({ reported = 0n }) => reported > size))
     throw sizesDisagree(use.scsiId, sizes, 'attach');
   const tooSmall = [...sizes.paths.flatMap(({ reported }) => reported ?? []), size].find(
