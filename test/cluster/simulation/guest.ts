@@ -67,7 +67,7 @@ export class Guest {
   #writeNow(): void {
     if (this.#isOver || !this.isAttached) return;
     const paths = this.#host.paths.get(this.#lun.id) ?? [];
-    const path = this.#pool.random.pick(paths.filter(({ isUsed }) => isUsed));
+    const path = this.#pool.random.pick(paths.filter(({ isUsed, isAdmitted }) => isUsed && isAdmitted));
     // The monitor of thin arrays pauses guests.
     if (path !== undefined && !this.isSuspended && !this.#lun.lun.isFull) this.#write(path);
     this.#writeSoon();
@@ -80,10 +80,6 @@ export class Guest {
       return;
     }
     if (!lun.takesWrite(path.registration)) {
-      // A port that gets the LUN later can be used before the monitor has registered it (docs/fencing.md).
-      const hasSilentPath = this.#host.paths.get(id)?.some(({ state }) => state === 'silent') === true;
-      const isDelayed = lun.keys.size >= lun.room || weather.slowness > 0 || hasSilentPath;
-      this.#host.mayLose ||= path.hasLackedLun && isDelayed;
       this.#loseSr(isLate);
       return;
     }

@@ -247,6 +247,11 @@ export class SimulatedHost {
             return answer;
           },
         })),
+      admitPaths: (scsiId: string, registered: ReadonlySet<string>) => {
+        const paths = this.paths.get(scsiId) ?? [];
+        if (signal.aborted || !paths.some(({ name }) => registered.has(name))) return;
+        for (const path of paths) path.isAdmitted = registered.has(path.name);
+      },
       suspendWrites: (scsiId: string) => setSuspended(scsiId, true),
       resumeWrites: (scsiId: string) => setSuspended(scsiId, false),
       leavePaths: async () => {},

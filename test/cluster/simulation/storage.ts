@@ -42,8 +42,8 @@ export function makeLun(id: string, random: Random, isPolite: boolean): Simulate
 export class SimulatedPath implements LunPath {
   readonly name: string;
   readonly registration: string;
-  /** Whether its port has answered a command without the LUN. */
-  hasLackedLun = false;
+  /** False while the monitor keeps it out of the multipath map. */
+  isAdmitted = true;
   readonly #path: FakePath;
   readonly #clock: Clock;
   readonly #random: Random;
@@ -125,7 +125,6 @@ export class SimulatedPath implements LunPath {
       }
       await this.#clock.sleep(500);
     }
-    this.hasLackedLun ||= this.state === 'none';
     if (this.state === 'none') return check(5, 0x25);
     if (weather.isRough && this.#random.below(3) === 0) return check(0x0b, 0x47);
     if (weather.slowness === 0) return await this.#path.command(block, transfer);
