@@ -112,13 +112,20 @@ const kinds = {
   },
   "the array gives the number of a host's LUN to another LUN": (pool, event) => {
     const [host, { id, lun }, foreign] = [hostOf(pool, event), lunOf(pool, event), new FakeLun('foreign')];
-    const paths = host.paths.get(id)?.slice(event.path) ?? [];
+    const paths =
+      host.paths.get(id)?.filter((_, index) => index === event.path || event.lasts % 3 === 0) ?? [];
     foreign.onChange = () => pool.events === 1 && pool.fault(`host${host.id} registers on another LUN`);
     for (const path of paths) path.target = foreign;
     host.mayLose = true;
     pool.hasStorageFault = true;
+    const { life } = host;
+    const mustNotice = host.uses(lunOf(pool, event)) && event.lasts * 1000 > checkTime;
     return () => {
       for (const path of paths) path.target = lun;
+      pool.clock.after(checkTime, () => {
+        if (mustNotice && pool.events === 1 && host.isAlive && host.life === life)
+          pool.fault(`host${host.id} goes on with the cache of another LUN`);
+      });
     };
   },
   'a host loses the storage': cutStorage,
