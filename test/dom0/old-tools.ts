@@ -25,7 +25,7 @@ export const oldTools: Readonly<Record<string, OldTool>> = {
   },
   dmsetup: {
     source: 'lvm2 2.02.186, tools/dmsetup.c',
-    options: '--deferred -f --force --noflush --nolockfs --retry --table --uuid',
+    options: '--readonly --deferred -f --force --noflush --nolockfs --retry --table --uuid',
     words: 'clear create load message remove resume suspend table',
   },
   fallocate: {
