@@ -25,7 +25,7 @@ export const oldTools: Readonly<Record<string, OldTool>> = {
   },
   dmsetup: {
     source: 'lvm2 2.02.186, tools/dmsetup.c',
-    options: '--readonly --deferred -f --force --noflush --nolockfs --retry --table --uuid',
+    options: '--deferred -f --force --noflush --nolockfs --readonly --retry --table --uuid',
     words: 'clear create load message remove resume suspend table',
   },
   fallocate: {
@@ -87,7 +87,7 @@ export const oldTools: Readonly<Record<string, OldTool>> = {
   multipathd: {
     source: 'multipath-tools 0.4.9, multipathd/main.c and cli.c',
     options: '-d -v -k',
-    words: 'add path map resize reconfigure show config',
+    words: 'add del path map resize reconfigure show config',
   },
   'nbd-client': {
     source: 'nbd 3.24, nbd-client.c, by getopt_long_only(3)',
