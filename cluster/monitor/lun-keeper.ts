@@ -19,7 +19,7 @@ import { WriteSuspension, type WriteSuspensionHost } from './write-suspension.ts
 export interface LunKeeperHost extends WriteSuspensionHost {
   /** The current paths of this host to a LUN. */
   pathsTo(scsiId: string): readonly LunPath[];
-  /** Lets multipathd use only the paths with these names, without waiting for that. Absent on a host without multipath. */
+  /** Lets multipathd use only the paths with these names, without waiting for that. Fake hosts may lack it. */
   admitPaths?(scsiId: string, registered: ReadonlySet<string>): void;
   /** Resets the host at once. */
   reset(why: string): void;

@@ -69,8 +69,13 @@ export const nbdKernel: NbdKernel = {
  * (nbd_genl_connect). So the device gets one more sector there, and a map must hide that.
  */
 export function deviceSize(diskSize: number, kernel = release()): number {
-  const [major = 0, minor = 0] = kernel.split('.').map(Number);
-  return major < 5 || (major === 5 && minor < 3) ? Math.ceil(diskSize / 1024) * 1024 : diskSize;
+  return isBefore(5, 3, kernel) ? Math.ceil(diskSize / 1024) * 1024 : diskSize;
+}
+
+/** Whether a kernel is older than a version of Linux. */
+export function isBefore(major: number, minor: number, kernel = release()): boolean {
+  const [first = 0, second = 0] = kernel.split('.').map(Number);
+  return first < major || (first === major && second < minor);
 }
 
 /** The bytes of a device. */
@@ -108,8 +113,7 @@ export function socketAttribute(fd: number): Attribute {
  * (nbd_xmit_timeout).
  */
 function requestTimeout(): readonly Attribute[] {
-  const [major = 0, minor = 0] = release().split('.').map(Number);
-  const isShort = (major === 4 && minor >= 9) || (major === 5 && minor < 4);
+  const isShort = !isBefore(4, 9) && isBefore(5, 4);
   // The kernel counts the time in 32 bits, with up to 1000 ticks per second.
   return isShort ? [u64(attributes.timeout, 1_000_000)] : [];
 }

@@ -3,7 +3,6 @@
  * linux/nbd-netlink.h; drivers/block/nbd.c).
  */
 import { fstatSync, writeFileSync } from 'node:fs';
-import { release } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { hasCommand } from '../../src/commands/find-command.ts';
 import { u64 } from '../../src/netlink/generic.ts';
@@ -11,7 +10,7 @@ import { programName } from '../../src/proc.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
 import { countClients, type NbdDevice, nbdPath } from './device.ts';
 import type { DeviceChange } from './device-change.ts';
-import { attributes, reconfigure, socketAttribute } from './kernel.ts';
+import { attributes, isBefore, reconfigure, socketAttribute } from './kernel.ts';
 import { openExport } from './open-export.ts';
 
 /** Seconds that requests wait for a new connection. Longer than any failure of the storage. */
@@ -53,8 +52,7 @@ export function reconfiguration(device: NbdDevice): DeviceChange {
  * drivers/block/nbd.c).
  */
 export function canReconfigure(): boolean {
-  const [major = 0, minor = 0] = release().split('.').map(Number);
-  return major > 5 || (major === 5 && minor >= 3);
+  return !isBefore(5, 3);
 }
 
 function requireNetlink(device: NbdDevice, path: string): void {
