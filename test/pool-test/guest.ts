@@ -127,13 +127,13 @@ export class Guest {
    * @throws LostData
    */
   async check(seconds = within / 4): Promise<Count> {
-    const { host, domain } = await this.running();
     const plugged = await this.#pool.list('vbd', 'userdevice', {
       'vm-uuid': this.uuid,
       'currently-attached': 'true',
     });
     const names = plugged.map(({ userdevice = '' }) => deviceName(userdevice));
     const answer = await eventually('the guest answers', { within: seconds }, async () => {
+      const { host, domain } = await this.running();
       const text = await host.sh(ask, domain, randomUUID());
       const missing = names.find((name) => !text.includes(`;${name} `));
       if (missing !== undefined) throw new Error(`it has no disk ${missing}`);
