@@ -53,20 +53,22 @@ export async function snapshotAndRevert({ pool }: Stage, guest: Guest): Promise<
 async function coalesce(stage: Stage, guest: Guest): Promise<string> {
   const { pool } = stage;
   const [sr, { host }, { vdi }] = [await stage.sr(), await guest.running(), await guest.disk()];
-  const garbage = async (): Promise<{ toMerge?: number; longestChain: number }> =>
+  const garbage = async (): Promise<{ longestChain: number }> =>
     JSON.parse(await host.run(['gfs2-sr', 'gc', 'status', sr, '--json'])).srs[0];
   const taken: string[] = [];
   for (let count = 0; count < 3; count++)
     taken.push(await guest.undisturbed(() => pool.xe('vdi-snapshot', { uuid: vdi })));
   const before = await garbage();
+  assert.ok(before.longestChain > taken.length, 'The snapshots have not made the chain longer.');
   return await guest.undisturbed(async () => {
     for (const uuid of taken) await pool.xe('vdi-destroy', { uuid });
     return await eventually(
       'the images are coalesced, with nothing typed',
       { within, every: 10 },
       async () => {
-        const { toMerge, longestChain } = await garbage();
-        assert.ok(toMerge === 0 && longestChain < before.longestChain, `${toMerge} images are left`);
+        // A running disk keeps its leaf and one parent. The guest fills each new leaf, so there is always more to merge.
+        const { longestChain } = await garbage();
+        assert.ok(longestChain <= 2, `a chain has ${longestChain} images`);
         return `from ${before.longestChain} images to ${longestChain}`;
       },
     );
