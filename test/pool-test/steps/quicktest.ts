@@ -1,5 +1,6 @@
 /** The storage suites of xapi's own quicktest, one step each. */
 import assert from 'node:assert/strict';
+import type { Stage } from '../stage.ts';
 import type { Step } from '../step.ts';
 
 const suites = {
@@ -20,6 +21,13 @@ const failsInXapi = /vdi_data_destroy_test|delta export\/import to\/from VHD/;
 /** Seconds. One suite copies several GiB. */
 const limit = 7200;
 
+async function unplugMembers({ pool }: Stage, sr: string): Promise<void> {
+  for (const host of pool.hosts.filter((each) => each !== pool.entry)) {
+    const filter = { 'sr-uuid': sr, 'host-uuid': host.uuid, 'currently-attached': 'true' };
+    for (const uuid of await pool.uuids('pbd', filter)) await pool.xe('pbd-unplug', { uuid });
+  }
+}
+
 export const quicktest: readonly Step[] = Object.entries(suites).map(([name, suite]) => ({
   name,
   title: `quicktest, ${suite}`,
@@ -27,6 +35,8 @@ export const quicktest: readonly Step[] = Object.entries(suites).map(([name, sui
     const sr = await stage.sr();
     // Some tests unplug the SR.
     await stage.removeGuests();
+    // One test reads a disk's size from /sys of its own host, also if it has plugged the disk into another host.
+    if (name === 'qt-vdi') await unplugMembers(stage, sr);
     const script =
       'ALCOTEST_COLUMNS=400 /opt/xensource/debug/quicktest -nocolour -sr "$1" -run-only "$2" 2>&1 || true';
     const output = await stage.pool.entry.run(['sh', '-c', script, 'sh', sr, suite], limit);
