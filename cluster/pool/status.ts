@@ -1,5 +1,7 @@
 /** The state of a pool's cluster, as each of its hosts sees it. */
+
 import type { XenApi } from '../../src/xen-api.ts';
+import { askCorosync } from '../corosync.ts';
 import type { ClusterState } from '../status.ts';
 import { hindranceByHa, isEnabled } from './bring-up.ts';
 import { type HaStatus, judgeHa } from './ha-status.ts';
@@ -29,14 +31,20 @@ export interface PoolStatus {
 
 /** Milliseconds for a host's answer. xapi itself tries for minutes to reach a host that is off. */
 const timeout = 20_000;
+/** The same for a host that corosync hears. It may be busy, or wait for its own daemons. */
+const onlineTimeout = 90_000;
 
 /** Asks every host. If a host does not answer, that is its problem. */
 export async function poolStatus(xapi: XenApi): Promise<PoolStatus> {
   const pool = await readPool(xapi);
   const ids = nodeIds(pool);
+  const members = (await askCorosync().catch(() => undefined))?.members ?? [];
   const answers = await Promise.all(
     pool.hosts.map(async (host) => {
-      const answer = await callHost(xapi.within(timeout), host, 'status').catch((error: Error) => error);
+      const isOnline = members.some(({ nodeId, online }) => online && nodeId === ids.get(host.uuid));
+      const answer = await callHost(xapi.within(isOnline ? onlineTimeout : timeout), host, 'status').catch(
+        (error: Error) => error,
+      );
       return { host, answer };
     }),
   );
