@@ -30,4 +30,6 @@ export const hostPaths = {
   smLocks: process.env.GFS2_SR_SM_LOCKS_DIR ?? '/var/lock/sm',
   /** The socket of xapi. */
   xapi: process.env.GFS2_SR_XAPI_SOCKET ?? '/var/lib/xcp/xapi',
+  /** The file that xapi makes at the end of its start. */
+  xapiStarted: process.env.GFS2_SR_XAPI_STARTED_FILE ?? '/var/run/xapi_init_complete.cookie',
 } as const;

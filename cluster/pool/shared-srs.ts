@@ -24,10 +24,7 @@ interface PbdRecord {
 }
 
 export async function listSharedSrs(xapi: XenApi): Promise<readonly SharedSr[]> {
-  const [srs, pbds] = await Promise.all([
-    xapi.call<Readonly<Record<string, SrRecord>>>('SR.get_all_records'),
-    xapi.call<Readonly<Record<string, PbdRecord>>>('PBD.get_all_records'),
-  ]);
+  const [srs, pbds] = await readRecords(xapi);
   return Object.entries(srs)
     .filter(([, sr]) => sr.shared && sr.content_type !== 'iso')
     .map(([ref, { uuid, type }]) => {
@@ -42,10 +39,25 @@ export async function listSharedSrs(xapi: XenApi): Promise<readonly SharedSr[]> 
 
 /** Attaches the pool's SRs to a host. xapi has tried that only at its start, before the host was in the cluster. */
 export async function plugStorage(xapi: XenApi, host: string): Promise<void> {
-  const pbds = await xapi.call<Readonly<Record<string, PbdRecord>>>('PBD.get_all_records');
-  for (const [ref, pbd] of Object.entries(pbds)) {
-    if (pbd.host !== host || pbd.currently_attached) continue;
-    if ((await xapi.call<string>('SR.get_type', pbd.SR)) !== 'gfs2') continue;
-    await xapi.call('PBD.plug', ref);
-  }
+  for (const pbd of (await findUnplugged(xapi, host)).values()) await xapi.call('PBD.plug', pbd);
+}
+
+/** The refs of a host's PBDs that are not plugged, by the uuids of our SRs. */
+export async function findUnplugged(xapi: XenApi, host: string): Promise<ReadonlyMap<string, string>> {
+  const [srs, pbds] = await readRecords(xapi);
+  return new Map(
+    Object.entries(pbds).flatMap(([ref, pbd]) => {
+      const sr = srs[pbd.SR];
+      return pbd.host === host && !pbd.currently_attached && sr?.type === 'gfs2'
+        ? [[sr.uuid, ref] as const]
+        : [];
+    }),
+  );
+}
+
+function readRecords(xapi: XenApi) {
+  return Promise.all([
+    xapi.call<Readonly<Record<string, SrRecord>>>('SR.get_all_records'),
+    xapi.call<Readonly<Record<string, PbdRecord>>>('PBD.get_all_records'),
+  ]);
 }
