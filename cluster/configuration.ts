@@ -47,7 +47,7 @@ export interface ClusterConfiguration {
   readonly fencing: readonly FenceDevice[];
 }
 
-const defaultToken = 10_000;
+export const defaultToken = 10_000;
 /** knet numbers hosts with 16 bits, and has 8 links. */
 const maxNodeId = 65_535;
 const maxLinks = 8;

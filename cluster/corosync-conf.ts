@@ -4,8 +4,8 @@ import type { ClusterConfiguration } from './configuration.ts';
 /**
  * Forms corosync.conf. Hosts talk over knet, one link for each network, encrypted and authenticated.
  *
- * A cluster that starts waits until it has seen all its hosts (`wait_for_all`). Otherwise a part of it would
- * fence hosts that start slowly. With two hosts, one vote is enough (`two_node`), because each must continue
+ * A cluster that starts waits until it has seen all its hosts (`wait_for_all`), because a part of it could switch off hosts
+ * that start slowly. Without power fencing, the monitor ends that wait for a majority. With two hosts, one vote is enough (`two_node`), because each must continue
  * alone after it has fenced the other.
  */
 export function formCorosyncConf({ name, token, nodes }: ClusterConfiguration): string {

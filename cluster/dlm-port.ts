@@ -2,22 +2,25 @@
  * The port of this host's dlm. The kernel opens it for the first lockspace. That fails while the kernel still keeps a connection to a
  * host that has died (SCTP).
  */
-import { readFileSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { run } from '../src/commands/run.ts';
 import { log } from '../src/posix/log.ts';
 import { readLines, readText } from '../src/proc.ts';
 import { PluginError } from '../src/smapi/errors.ts';
+import { defaultToken } from './configuration.ts';
 import { tokenOf } from './corosync-conf.ts';
 import { kernelLockspaces } from './dlm.ts';
 import { hostFiles } from './host-files.ts';
+import { timesOf } from './witness/times.ts';
 
 /** DLM_PROTO_SCTP and DEFAULT_TCP_PORT in the kernel's fs/dlm/config.c. */
 const sctp = '1';
 const port = '21064';
-/** The longest time between two attempts to reach a host, in milliseconds: Linux's default, and our minimum. */
+/** The longest time between two attempts to reach a host, in milliseconds: Linux's default, and ours. */
 const longest = 60_000;
-const least = 10_000;
+const retryPause = 3_000;
+const settings = '/proc/sys/net/sctp';
 
 /**
  * Waits until the port is free, unless a lockspace uses it already.
@@ -27,7 +30,7 @@ const least = 10_000;
 export async function freeDlmPort(): Promise<void> {
   const isNeeded = readText('/sys/kernel/config/dlm/cluster/protocol') === sctp;
   if (!isNeeded || kernelLockspaces().length > 0) return;
-  await giveUpSooner();
+  await setRetries();
   // The kernel gives up a closing connection after five attempts (RFC 9260 section 9.2).
   const end = performance.now() + 6 * longest;
   while (isTaken()) {
@@ -41,15 +44,29 @@ export async function freeDlmPort(): Promise<void> {
   }
 }
 
-/** The timeout must not be shorter than corosync's, because messages of dlm must arrive until corosync has lost the host. */
-async function giveUpSooner(): Promise<void> {
+/** dlm loses messages if a connection is aborted while corosync still waits for its host. So it gets twice the longest gap. */
+function neededRetries(): number {
+  const { gap } = timesOf(tokenOf(readText(hostFiles.corosyncConf) ?? '') ?? defaultToken);
+  return Math.ceil((2 * gap) / retryPause);
+}
+
+/** A socket keeps the settings that it was made with. */
+async function setRetries(): Promise<void> {
   try {
     await run('modprobe', ['sctp']);
-    const token = tokenOf(readFileSync(hostFiles.corosyncConf, 'utf8')) ?? longest;
-    writeFileSync('/proc/sys/net/sctp/rto_max', String(Math.min(Math.max(token, least), longest)));
+    writeFileSync(`${settings}/rto_max`, String(retryPause));
+    writeFileSync(`${settings}/association_max_retrans`, String(neededRetries()));
   } catch (error) {
-    log('info', `connections to lost hosts are kept for minutes: ${(error as Error).message}`);
+    log('info', `dlm's connections keep the kernel's timeouts: ${(error as Error).message}`);
   }
+}
+
+/** False while dlm has connections that an older version has made. They end with the last lockspace of this host. */
+export function outlivesGap(): boolean {
+  return (
+    kernelLockspaces().length === 0 ||
+    Number(readText(`${settings}/association_max_retrans`)) >= neededRetries()
+  );
 }
 
 /** The local port is in the twelfth column (net/sctp/proc.c). */

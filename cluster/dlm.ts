@@ -1,6 +1,6 @@
 /** The state of dlm_controld and of the kernel's dlm. */
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
-import { processAge } from '../src/proc.ts';
+import { processAge, readText } from '../src/proc.ts';
 import { ask } from './ask.ts';
 
 /** A host, as dlm_controld reports it. */
@@ -147,6 +147,20 @@ export function dlmDaemon(): DlmDaemon | undefined {
   } catch {
     return undefined;
   }
+}
+
+/** Stops dlm_controld with SIGSTOP, or lets it continue. The kernel's locks do not need it while the members stay the same. */
+export function holdDlm(isHeld: boolean): void {
+  const daemon = dlmDaemon();
+  try {
+    if (daemon !== undefined) process.kill(daemon.pid, isHeld ? 'SIGSTOP' : 'SIGCONT');
+  } catch {
+    // It has just ended.
+  }
+}
+
+export function isDlmHeld(): boolean {
+  return /\) T /.test(readText(`/proc/${dlmDaemon()?.pid}/stat`) ?? '');
 }
 
 function field(text: string, name: string): string | undefined {

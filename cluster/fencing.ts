@@ -21,7 +21,7 @@ export async function readFencing(): Promise<Fencing> {
   const enabled = (await dlmSettings()).get('enable_fencing') !== '0';
   const configured = readConfigured();
   const daemon = dlmDaemon();
-  const agents = [...configured.agents.values(), configured.everyHost ?? []].flat();
+  const agents = listAgents(configured);
   return {
     enabled,
     configured,
@@ -32,8 +32,19 @@ export async function readFencing(): Promise<Fencing> {
 
 /** Whether lost hosts are fenced by the storage, at least if other devices fail. */
 export function fencesByStorage(): boolean {
-  const { agents, everyHost } = readConfigured();
-  return [...agents.values(), everyHost ?? []].flat().some((agent) => agent.endsWith(basename(storageAgent)));
+  return listAgents(readConfigured()).some(isStorageAgent);
+}
+
+/** Whether any other device fences, or none at all. */
+export function hasPowerFencing(): boolean {
+  const agents = listAgents(readConfigured());
+  return agents.length === 0 || !agents.every(isStorageAgent);
+}
+
+const isStorageAgent = (agent: string): boolean => agent.endsWith(basename(storageAgent));
+
+function listAgents({ agents, everyHost }: ConfiguredFencing): readonly string[] {
+  return [...agents.values(), everyHost ?? []].flat();
 }
 
 function readConfigured(): ConfiguredFencing {

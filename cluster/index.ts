@@ -98,7 +98,8 @@ export async function prepareLockspace(): Promise<void> {
 export async function guardLun(scsiId: string): Promise<void> {
   if (!fencesByStorage()) return;
   const { askMonitor } = await import('./guard/requests.ts');
-  await askMonitor({ call: 'guard', scsiId }, 90_000);
+  // The fence of a lost host takes three minutes if the array can forget it.
+  await askMonitor({ call: 'guard', scsiId }, 270_000);
 }
 
 /**

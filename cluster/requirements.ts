@@ -66,7 +66,7 @@ export function quorumSentence({ clusterName, members, waitsForAll, nodeId }: Co
   const missing = members.filter(({ online }) => !online).map(({ name }) => name);
   const me = members.find((member) => member.nodeId === nodeId)?.name ?? 'this host';
   const need = waitsForAll
-    ? 'it has not seen every host yet since it started or lost quorum. Start the cluster on each host, or see why they do not hear each other. If a missing host stays off, see gfs2-sr cluster unblock'
+    ? 'it starts with a majority of its hosts, or with all if they have power fencing. Start the cluster on more hosts, or see why they do not hear each other. If the missing hosts stay off, see gfs2-sr cluster unblock'
     : 'start the cluster on more hosts, or see why they do not hear each other';
   return `Cluster ${clusterName} has no quorum on ${me}, which does not see ${missing.join(', ') || 'enough hosts'}: ${need}.`;
 }

@@ -4,7 +4,7 @@ import { existsSync } from 'node:fs';
 import { hasCommand } from '../src/commands/find-command.ts';
 import { messageOf } from '../src/text/error-message.ts';
 import { askCorosync, type CorosyncMember } from './corosync.ts';
-import { askDlm, kernelClusterName, kernelLockspaces, listLockspaces } from './dlm.ts';
+import { askDlm, isDlmHeld, kernelClusterName, kernelLockspaces, listLockspaces } from './dlm.ts';
 import { readFencing } from './fencing.ts';
 import { clusterFilesystems } from './filesystems.ts';
 import { readGuardedLuns } from './guard/guarded-luns.ts';
@@ -39,6 +39,8 @@ export interface ClusterState {
   readonly lockspaces: readonly LockspaceState[];
   /** The registrations of this host on the LUNs of its SRs. Empty if other devices fence. */
   readonly guardedLuns: readonly GuardedLun[];
+  /** What the cluster waits for, in sentences. */
+  readonly waits?: readonly string[];
   /** Mount points of clustered gfs2 filesystems. */
   readonly mounts: readonly string[];
   /** Set while high availability is on. */
@@ -52,16 +54,22 @@ const monitorTimeout = 10_000;
 
 /** Collects the state of the cluster within seconds, also if daemons hang. */
 export async function clusterState(): Promise<ClusterState> {
-  const [corosync, dlm, fencing, lockspaces, guardedLuns] = await Promise.allSettled([
+  // The monitor comes first, because the start of the tools can use up its timeout on a busy host.
+  const [guardedLuns, waits] = await Promise.allSettled([
+    askForLuns(),
+    askMonitor({ call: 'waits' }, monitorTimeout),
+  ]);
+  const [corosync, dlm, fencing, lockspaces] = await Promise.allSettled([
     askCorosync(),
     askDlm(),
     readFencing(),
     listLockspaces(),
-    askForLuns(),
   ]);
   const found = corosync.status === 'fulfilled' ? corosync.value : undefined;
   const problem = problemOf(() => {
     if (corosync.status === 'rejected') throw corosync.reason;
+    if (dlm.status === 'rejected' && isDlmHeld())
+      throw new Error('Its dlm waits until the hosts hear each other again.');
     if (dlm.status === 'rejected') throw dlm.reason;
     if (fencing.status === 'rejected') throw fencing.reason;
     checkRequirements({
@@ -91,6 +99,7 @@ export async function clusterState(): Promise<ClusterState> {
       }),
     ),
     guardedLuns: guardedLuns.status === 'fulfilled' ? guardedLuns.value : [],
+    ...(waits.status === 'fulfilled' && waits.value.length > 0 ? { waits: waits.value } : {}),
     mounts: clusterFilesystems().flatMap(({ mountPoints }) => mountPoints),
     ...(ha === undefined ? {} : { ha }),
     ...(problem === undefined ? {} : { problem }),

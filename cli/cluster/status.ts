@@ -51,7 +51,9 @@ function describe(state: ClusterState, terminal: Terminal): readonly string[] {
       why === undefined ? [] : linesFor(terminal, `${scsiId}: ${why}`),
     ),
     ...(members.length + lockspaces.length === 0 ? [] : ['']),
-    ...(state.ha?.problems ?? []).flatMap((sentence) => linesFor(terminal, sentence)),
+    ...[...(state.waits ?? []), ...warningsOf(guardedLuns), ...(state.ha?.problems ?? [])].flatMap(
+      (sentence) => linesFor(terminal, sentence),
+    ),
     ...mounts.map((mount) => `gfs2 is mounted at ${mount}.`),
     ...linesFor(
       terminal,
@@ -60,6 +62,15 @@ function describe(state: ClusterState, terminal: Terminal): readonly string[] {
         : `No shared SR can be attached on this host. ${problem}`,
     ),
   ];
+}
+
+function warningsOf(luns: readonly GuardedLun[]): readonly string[] {
+  return luns
+    .filter(({ forgets }) => forgets)
+    .map(
+      ({ scsiId }) =>
+        `The array does not keep the registrations of the LUN ${scsiId} through a restart (APTPL). So the locks of a lost host are free only after up to 155 s. Switch that on at the array.`,
+    );
 }
 
 /** A summary of the cluster. */

@@ -12,12 +12,14 @@ export interface GuardedLun {
   readonly scsiId: string;
   /**
    * `well`. `open`: registered, but every host can write. `held`: registered, but writes are suspended, because other hosts may be
-   * fencing this one. `silent`: the LUN does not answer. `unknown`: no host is registered, and this one may have been fenced.
+   * fencing this one. `silent`: the LUN does not answer. `unknown`: the key is missing, and this host may have been fenced.
    * `replaced`: a path has led to another LUN, so writes are suspended. `fenced`: the host is being reset. `unguarded`: the monitor does not answer.
    */
   readonly state: 'well' | 'open' | 'held' | 'silent' | 'replaced' | 'unknown' | 'fenced' | 'unguarded';
   /** The reason for any state but `well`. */
   readonly why?: string;
+  /** Set if the array does not keep registrations through a power loss (APTPL). A fence then takes longer. */
+  readonly forgets?: true;
 }
 
 /** A request. */
@@ -40,6 +42,8 @@ export type Request =
   | { readonly call: 'ha' }
   /** Tells high availability that the hosts that were lost without a lease are off. */
   | { readonly call: 'confirm-off' }
+  /** What the cluster waits for, in sentences. */
+  | { readonly call: 'waits' }
   /** Makes an invitation for another host. */
   | { readonly call: 'invite' }
   /** Removes this host from the cluster after its cluster has stopped. */
@@ -54,7 +58,9 @@ export type AnswerTo<Call extends Request['call']> = Call extends 'invite'
     ? boolean
     : Call extends 'ha'
       ? HaSummary | null
-      : readonly GuardedLun[];
+      : Call extends 'waits'
+        ? readonly string[]
+        : readonly GuardedLun[];
 
 type Answer =
   | { readonly value: AnswerTo<Request['call']> }

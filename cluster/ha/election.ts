@@ -1,7 +1,8 @@
 /** Gives the coordinator's role to at most one host. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { log } from '../../src/posix/log.ts';
-import type { HaHost } from './ports.ts';
+import { byWatchdog } from './lost-hosts.ts';
+import type { HaCluster, HaHost } from './ports.ts';
 import type { Replica } from './replica.ts';
 
 /** Milliseconds for a proposal, and between two of its tries. */
@@ -12,12 +13,14 @@ const abstention = 90_000;
 
 export class Election {
   readonly #host: HaHost;
+  readonly #cluster: HaCluster;
   readonly #replica: Replica;
   #proposal: Promise<boolean> | undefined;
   #resignedAt = Number.NEGATIVE_INFINITY;
 
-  constructor(host: HaHost, replica: Replica) {
+  constructor(host: HaHost, cluster: HaCluster, replica: Replica) {
     this.#host = host;
+    this.#cluster = cluster;
     this.#replica = replica;
   }
 
@@ -48,7 +51,7 @@ export class Election {
     try {
       for (; performance.now() < end && this.#mayStand(); await sleep(pause)) {
         // xapi waits only 30 s for the redo log, and then continues with an older database.
-        if (this.#host.findHeartbeatSr()?.hasLocks !== true) continue;
+        if (this.#host.findHeartbeatSr()?.hasLocks !== true || this.#mayRunElsewhere()) continue;
         replica.change({ role: 'candidate' });
         await replica.exchangeBefore(end);
         if (!this.#mayStand() || replica.others.some(({ role }) => role !== 'member')) continue;
@@ -62,6 +65,15 @@ export class Election {
     }
     if (!this.isCoordinator) replica.change({ role: 'member' });
     return this.isCoordinator;
+  }
+
+  /** A host that ran alone while this one was off may have the role, and this host has not heard of that. */
+  #mayRunElsewhere(): boolean {
+    const { lun = '', timeout = 0 } = this.#replica.state ?? {};
+    const silences = [...(this.#cluster.lastReading(lun)?.silences ?? [])];
+    return silences.some(
+      ([host, silence]) => !this.#cluster.quorum.present.has(host) && silence < timeout + byWatchdog,
+    );
   }
 
   /** Of two candidates, the host with the higher number withdraws. */

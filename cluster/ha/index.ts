@@ -37,7 +37,7 @@ export class HighAvailability {
     this.#cluster = cluster;
     this.replica = new Replica(host, cluster);
     this.lease = new Lease(host, cluster, this.replica);
-    this.election = new Election(host, this.replica);
+    this.election = new Election(host, cluster, this.replica);
     this.scripts = new Scripts(host, cluster, this.replica, this.election);
     this.#lost = new LostHosts(host, cluster, this.replica);
   }
@@ -53,6 +53,15 @@ export class HighAvailability {
       unproven: this.#unproven.map(({ nodeId }) => nodeId),
       isXapiSilent: own.isStarted && performance.now() - this.scripts.calledAt > xapiSilence,
     };
+  }
+
+  /** The milliseconds of the lease of each host that has one. Undefined while HA is off. */
+  get leases(): ReadonlyMap<number, number> | undefined {
+    const { state, others } = this.replica;
+    if (state?.isOn !== true) return undefined;
+    return new Map(
+      others.filter(({ phase }) => phase === 'armed').map(({ nodeId }) => [nodeId, state.timeout]),
+    );
   }
 
   get #unproven(): readonly HostEntry[] {

@@ -1,7 +1,8 @@
 /**
  * The lease makes sure that a lost host is reset before its VMs start elsewhere. A fence alone does not stop VMs on other SRs.
  *
- * A host renews its lease when it reads its own key on the heartbeat SR's LUN, or hears a quorum. A fenced host can do neither.
+ * A host renews its lease when it completes a heartbeat on the heartbeat SR's LUN, or hears a quorum of at least half of the hosts.
+ * A fenced host can do neither.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { HaCluster, HaHost } from './ports.ts';
@@ -16,6 +17,8 @@ export const watchdogTimeout = 25;
 /** Milliseconds between two checks, and the age of a reading at which the host asks its peers. */
 const pause = 1_000;
 const staleReading = 4_000;
+/** How many checks in a row must find the end. A monitor that was stalled gets that long for a renewal. */
+const checksInARow = 3;
 
 /** `none`: the host needs no lease. `ended`: the watchdog must not be fed. */
 export type LeaseState = 'none' | 'valid' | 'ended';
@@ -51,11 +54,11 @@ export class Lease {
 
   /** Renews the lease, and resets this host after its end. */
   async keep(signal: AbortSignal): Promise<void> {
-    while (!signal.aborted) {
+    for (let ends = 0; !signal.aborted; ) {
       if (this.state !== 'none' && this.#age > staleReading) void this.#askPeers();
       const hadTime = performance.now() - this.#startedAt >= this.#timeout;
-      // corosync is silent while it finds out that another host is lost. That ends before the watchdog's timeout.
-      if (this.state === 'ended' && hadTime && this.#cluster.quorum.mayBeFenced)
+      ends = this.state === 'ended' && hadTime ? ends + 1 : 0;
+      if (ends >= checksInARow)
         this.#host.reset(`It has lost the other hosts and the heartbeat SR for ${this.#timeout / 1000} s`);
       await sleep(pause, undefined, { signal }).catch(() => {});
     }
@@ -65,7 +68,8 @@ export class Lease {
     if (this.#isAsking) return;
     this.#isAsking = true;
     const before = performance.now();
-    if ((await this.#cluster.hasAllMessages()) && !this.#cluster.quorum.wasInDoubtSince(before))
+    const { quorum } = this.#cluster;
+    if ((await this.#cluster.hasAllMessages()) && quorum.isBacked && !quorum.wasInDoubtSince(before))
       this.#heardAt = before;
     this.#isAsking = false;
   }

@@ -16,11 +16,13 @@ interface Situation {
   readonly own?: Partial<HostEntry>;
   readonly lost?: Partial<HostEntry>;
   readonly hasKey?: boolean;
+  /** For how many seconds its slot was silent when it was lost. */
+  readonly silence?: number;
   readonly isAllStorageFenced?: () => Promise<boolean>;
 }
 
 /** Lets host 1 watch the lost host 2 with a fake clock. Answers after how many seconds it calls that host dead. */
-async function watch({ own, lost, hasKey, isAllStorageFenced = async () => true }: Situation) {
+async function watch({ own, lost, hasKey, silence, isAllStorageFenced = async () => true }: Situation) {
   let seconds = 0;
   vi.spyOn(performance, 'now').mockImplementation(() => seconds * 1000);
   const first = initialState(settings, 'lun', undefined);
@@ -39,7 +41,9 @@ async function watch({ own, lost, hasKey, isAllStorageFenced = async () => true 
     reset: (why) => expect.unreachable(why),
   };
   const cluster: HaCluster = {
+    gap: 120_000,
     quorum: {
+      isBacked: true,
       present: new Set([1]),
       mayBeFenced: false,
       hasFenced: () => true,
@@ -48,7 +52,11 @@ async function watch({ own, lost, hasKey, isAllStorageFenced = async () => true 
     ask: async () => {},
     tell: async () => {},
     hasAllMessages: async () => true,
-    lastReading: () => ({ at: performance.now(), hosts: hasKey ? [2] : [] }),
+    lastReading: () => ({
+      at: performance.now(),
+      hosts: hasKey ? [2] : [],
+      silences: new Map(silence === undefined ? [] : [[2, (silence + seconds) * 1000]]),
+    }),
   };
   const replica = new Replica(host, cluster);
   const lostHosts = new LostHosts(host, cluster, replica);
@@ -71,7 +79,10 @@ it.each<[string, number | undefined, Situation]>([
   ],
   ['the coordinator', 50, { lost: own }],
   ['a host that still has its key', undefined, { own, hasKey: true }],
-  ['a disarmed host', undefined, { own, lost: { phase: 'disarmed' } }],
+  ['a member whose lease has ended during its fence', 0, { own, silence: 50 }],
+  ['the coordinator with a slot', 28, { lost: own, silence: 22 }],
+  ['a disarmed host with a slot', 133, { own, lost: { phase: 'disarmed' }, silence: 22 }],
+  ['a disarmed host without one', undefined, { own, lost: { phase: 'disarmed' } }],
 ])('%s counts as dead after %s s', async (_, seconds, situation) => {
   expect((await watch(situation)).seconds).toBe(seconds);
 });

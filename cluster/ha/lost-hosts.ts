@@ -3,11 +3,11 @@ import { log } from '../../src/posix/log.ts';
 import { watchdogTimeout } from './lease.ts';
 import type { HaCluster, HaHost } from './ports.ts';
 import type { Replica } from './replica.ts';
-import type { HaState, HostEntry } from './state.ts';
+import { type HaState, type HostEntry, isLive } from './state.ts';
 
 /** Milliseconds from the end of a lease until the host's monitor has reset it, and until its watchdog has. */
 const byMonitor = 5_000;
-const byWatchdog = watchdogTimeout * 1000 + 10_000;
+export const byWatchdog = watchdogTimeout * 1000 + 10_000;
 
 /** The times are monotonic. */
 interface Loss {
@@ -52,11 +52,16 @@ export class LostHosts {
     if (state?.isOn !== true) return [];
     const { quorum } = this.#cluster;
     return others.filter((entry) => {
-      if (entry.phase !== 'armed' || quorum.present.has(entry.nodeId) || quorum.mayBeFenced) return false;
+      if (!isLive(entry) || quorum.present.has(entry.nodeId) || quorum.mayBeFenced) return false;
       const { keylessSince, isAllStorageFenced } = this.#follow(state, entry);
       // If the monitor of that host hangs as well, its VMs cannot write anywhere until the watchdog acts.
       const margin = isAllStorageFenced && quorum.hasFenced(entry.nodeId) ? byMonitor : byWatchdog;
-      return keylessSince !== undefined && performance.now() - keylessSince >= state.timeout + margin;
+      if (keylessSince === undefined) return false;
+      // A host with a slot renews its lease only where the others see it. So its lease runs out during its fence.
+      const silence = this.#cluster.lastReading(state.lun)?.silences.get(entry.nodeId) ?? 0;
+      // Without a lease, it resets itself only after the longest gap.
+      if (entry.phase !== 'armed') return silence >= this.#cluster.gap + byWatchdog;
+      return Math.max(silence, performance.now() - keylessSince) >= state.timeout + margin;
     });
   }
 

@@ -41,18 +41,23 @@ export interface HaTask {
   readonly isReply?: true;
 }
 
-/** The last reading of a LUN's registrations that had this host's key. */
+/** The last heartbeat of this host on a LUN. */
 export interface KeyReading {
-  /** When the reading began; monotonic. */
+  /** When it began; monotonic. */
   readonly at: number;
   /** The other hosts that were registered. */
   readonly hosts: readonly number[];
+  /** For each host that has not left its slot: the milliseconds since its last heartbeat, and since it was last in the ring. */
+  readonly silences: ReadonlyMap<number, number>;
 }
 
 export interface HaCluster {
+  /** Milliseconds after which a host resets itself that has lost a LUN and the other hosts. */
+  readonly gap: number;
   readonly quorum: {
     readonly present: ReadonlySet<number>;
     readonly mayBeFenced: boolean;
+    readonly isBacked: boolean;
     hasFenced(host: number): boolean;
     wasInDoubtSince(time: number): boolean;
   };

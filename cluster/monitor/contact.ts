@@ -10,6 +10,7 @@ import {
 import { hostOf, keyOf } from '../reservations/keys.ts';
 import type { Peers } from './peers.ts';
 import { QuorumView, type Votes } from './quorum-view.ts';
+import { Ring, type RingHost } from './ring.ts';
 
 /** The state of the cluster, as corosync and dlm report it to the monitor. */
 export interface ClusterFacts extends Votes, RunningCluster {
@@ -22,10 +23,21 @@ export interface ClusterFacts extends Votes, RunningCluster {
 /** A monitor's connection to its cluster: the state of the cluster, and the monitors of the other hosts. */
 export class Contact {
   readonly quorum = new QuorumView();
+  readonly ring: Ring;
   /** The last known state; undefined until corosync has answered for the first time. */
   facts: ClusterFacts | undefined;
   /** Undefined while corosync does not run. */
   peers: Peers | undefined;
+
+  constructor(host: RingHost) {
+    this.ring = new Ring(host, this.quorum);
+  }
+
+  /** Asks whether corosync's ring runs. */
+  probe(): void {
+    const { peers } = this;
+    if (peers !== undefined) this.ring.probe((sentAt) => peers.probe(sentAt));
+  }
 
   /** @throws PluginError `ClusterNotRunning`. */
   inTouch(): { readonly peers: Peers; readonly facts: ClusterFacts } {
@@ -86,7 +98,7 @@ export class Contact {
     return this.contender(this.inTouch().facts.nodeId);
   }
 
-  /** The place of a host's fence note. Undefined in a cluster of more than two hosts, where a majority knows all fences. */
+  /** The place of a host's fence note. Undefined in a cluster of more than two hosts. */
   placeOf(host: number | undefined): Place | undefined {
     const { twoNode = false, members = [] } = this.facts ?? {};
     const [one, other, ...more] = members.map(({ nodeId }) => nodeId).sort((a, b) => a - b);

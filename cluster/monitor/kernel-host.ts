@@ -6,15 +6,20 @@ import { log } from '../../src/posix/log.ts';
 import { readText } from '../../src/proc.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
 import { isShuttingDown } from '../../src/systemd/shutdown.ts';
+import { defaultToken } from '../configuration.ts';
 import { askCorosync } from '../corosync.ts';
-import { configuredHosts } from '../corosync-conf.ts';
-import { askDlm, dlmDaemon, kernelLockspaces } from '../dlm.ts';
+import { configuredHosts, tokenOf } from '../corosync-conf.ts';
+import { askHeard, expectVotes, setConsensus, stopWaiting } from '../corosync-controls.ts';
+import { askDlm, dlmDaemon, holdDlm, kernelLockspaces } from '../dlm.ts';
+import { outlivesGap } from '../dlm-port.ts';
+import { hasPowerFencing } from '../fencing.ts';
 import { joinGroup } from '../group/index.ts';
 import { guardedLuns } from '../guard/guarded-luns.ts';
 import { resumeIo, suspendIo } from '../guard/suspendable-device.ts';
 import { hostFiles } from '../host-files.ts';
 import { configurationOf, formRecord, type MembersRecord, readRecord } from '../members/record.ts';
 import { tellFenced as sendAlert } from '../pool/alerts.ts';
+import { timesOf } from '../witness/times.ts';
 import type { ClusterFacts } from './contact.ts';
 import { admitPaths, leavePaths, pathsTo } from './kernel-paths.ts';
 import type { Host } from './monitor.ts';
@@ -22,6 +27,10 @@ import { resetHost } from './reset.ts';
 
 /** The functions of the host for the monitor. */
 export const kernelHost: Host = {
+  // Other settings need a restart of the cluster, and so of the monitor.
+  times: timesOf(tokenOf(readText(hostFiles.corosyncConf) ?? '') ?? defaultToken),
+  hasPowerFencing: hasPowerFencing(),
+  ...{ setConsensus, stopWaiting, askHeard, expectVotes, outlivesGap, holdDlm },
   guarded: guardedLuns,
   joinGroup: () => joinGroup('gfs2-sr:monitors'),
   askCluster,
@@ -86,5 +95,9 @@ async function askCluster(): Promise<ClusterFacts> {
 /** Asks dlm_controld, because it outlives a monitor. A missing host that it need not fence has stopped dlm, or was fenced. */
 async function hostsGone(): Promise<readonly number[]> {
   const dlm = await askDlm().catch(() => undefined);
-  return (dlm?.nodes ?? []).filter((node) => !node.member && !node.needsFencing).map(({ nodeId }) => nodeId);
+  return (dlm?.nodes ?? [])
+    .filter(
+      ({ nodeId, member, needsFencing }) => !member && !needsFencing && !dlm?.startupNodes.includes(nodeId),
+    )
+    .map(({ nodeId }) => nodeId);
 }

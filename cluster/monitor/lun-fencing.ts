@@ -1,110 +1,145 @@
-/** Removes the registrations of a lost host from this host's LUNs. */
+/** Answers dlm's request for a fence. A host with a slot is fenced by the monitor's decision, and one without by the rules of older versions. */
+import { setTimeout as sleep } from 'node:timers/promises';
 import { PluginError } from '../../src/smapi/errors.ts';
+import { messageOf } from '../../src/text/error-message.ts';
 import { fenceOnLun } from '../reservations/index.ts';
+import { isMark, stageOf } from '../witness/slot.ts';
 import type { Contact } from './contact.ts';
 import { isRegistered, type LunKeeper, type LunKeeperHost } from './lun-keeper.ts';
 import type { Outcome } from './messages.ts';
+import type { Referee } from './referee.ts';
+import type { WatchedLun } from './watched-lun.ts';
+
+/** Milliseconds for which a request waits. The hosts must answer within 30 s, and dlm asks again. */
+const timeout = 12_000;
+const pause = 200;
 
 export class LunFencing {
   readonly #host: LunKeeperHost;
   readonly #contact: Contact;
   readonly #keeper: LunKeeper;
+  readonly #referee: Referee;
 
-  constructor(host: LunKeeperHost, contact: Contact, keeper: LunKeeper) {
+  constructor(host: LunKeeperHost, contact: Contact, keeper: LunKeeper, referee: Referee) {
     this.#host = host;
     this.#contact = contact;
     this.#keeper = keeper;
+    this.#referee = referee;
   }
 
-  get #hasThirdHost(): boolean {
-    return this.#contact.self.place === undefined;
+  /** In the order of their SCSI ids. A LUN without a mounted SR has nothing to replay, and its attach fences by itself. */
+  get #luns(): readonly WatchedLun[] {
+    return [...this.#referee.luns.values()]
+      .filter((lun) => !lun.isJoining)
+      .sort((a, b) => (a.scsiId < b.scsiId ? -1 : 1));
   }
 
   /**
-   * Keeps a host that may be fenced itself from asking for a fence. The other host resets itself when it receives the request, so both
-   * would be lost. A request of a host that is cut off can arrive too, if the network returns at that moment.
+   * Waits until this host may ask all hosts for a fence. The other host resets itself when it receives the request. So the request of a
+   * host that loses would cost both.
    *
    * @throws PluginError `NotFenced`.
    */
-  requireUnfenced(host: number): void {
-    const { quorum } = this.#contact;
-    const [first] = [...this.#keeper.luns.keys()].sort();
-    for (const [scsiId, { seenAt, silentSince }] of this.#keeper.luns) {
-      const mayBeFenced = quorum.present.has(host)
-        ? quorum.wasInDoubtSince(seenAt)
-        : quorum.mayBeFenced && scsiId === first && silentSince !== undefined;
-      if (!mayBeFenced) continue;
-      throw new PluginError(
-        'NotFenced',
-        `Node ${host} may still write (this host was cut off, and has not read its registration on the LUN ${scsiId} since).`,
-      );
+  async awaitRight(host: number): Promise<void> {
+    using _ = this.#referee.request(host);
+    for (const end = performance.now() + timeout; ; await sleep(pause)) {
+      const why = this.#luns.map((lun, index) => this.#whyNotAsk(lun, host, index === 0)).find(Boolean);
+      if (why === undefined) return;
+      if (performance.now() > end)
+        throw new PluginError('NotFenced', `Node ${host} may still write (${why}).`);
     }
   }
 
-  /**
-   * Fences a host on all LUNs, in the order of their SCSI ids. If two hosts fence each other, the first LUN that they share
-   * decides.
-   */
-  async fence(host: number, onFenced: () => void): Promise<Outcome> {
+  #whyNotAsk(lun: WatchedLun, host: number, isFirst: boolean): string | undefined {
+    const { quorum } = this.#contact;
+    const isPresent = quorum.present.has(host);
+    const slot = lun.view?.peers.find((peer) => peer.host === host)?.slot;
+    if (slot !== undefined && lun.own !== undefined) {
+      // An absent host receives no request.
+      const isDecided = slot.state === 'left' || isMark(stageOf(lun.own, host, slot.life));
+      return isDecided || (!isPresent && !quorum.mayBeFenced)
+        ? undefined
+        : (this.#whyUnfinished(lun, host) ?? (isPresent ? 'it is in the cluster' : undefined));
+    }
+    const mayBeFenced = isPresent
+      ? quorum.wasInDoubtSince(lun.provenAt)
+      : quorum.mayBeFenced && isFirst && lun.silence !== undefined;
+    return mayBeFenced
+      ? `this host was cut off, and has not read its registration on the LUN ${lun.scsiId} since`
+      : undefined;
+  }
+
+  /** Answers on which LUNs a host cannot write any more. If two hosts without slots fence each other, their first LUN decides. */
+  async fence(host: number): Promise<Outcome> {
     const done: string[] = [];
     const failed: Record<string, string> = {};
-    if (host === this.#contact.facts?.nodeId) {
-      if (this.#keeper.luns.size > 0) this.#host.reset('The other hosts of the cluster have fenced it');
+    const { quorum, facts } = this.#contact;
+    if (host === facts?.nodeId) {
+      if (this.#luns.length > 0) this.#host.reset('The other hosts of the cluster have fenced it');
       return { done, failed };
     }
-    const { joins } = this.#contact.quorum;
-    for (const scsiId of [...this.#keeper.luns.keys()].sort()) {
+    using _ = this.#referee.request(host);
+    const [{ joins }, end] = [quorum, performance.now() + timeout];
+    for (const lun of this.#luns) {
       try {
-        await this.#registerOthers(scsiId);
-        await this.#keeper.mutex.run(scsiId, () => this.#takeFrom(scsiId, host, joins));
-        done.push(scsiId);
+        requireRegistered(lun, await this.#keeper.check(lun));
+        if (lun.view?.peers.some((peer) => peer.host === host)) await this.#awaitFence(lun, host, end);
+        else await this.#fenceSlotless(lun, host, joins);
+        done.push(lun.scsiId);
       } catch (error) {
-        failed[scsiId] = (error as Error).message;
+        failed[lun.scsiId] = messageOf(error);
         // A host that has lost this race must not win the next one. Otherwise both hosts would be fenced.
-        if (this.#contact.quorum.isCutOff) return { done, failed };
+        if (quorum.isCutOff) return { done, failed };
       }
     }
-    this.#contact.quorum.fenced(host);
-    onFenced();
+    if (Object.keys(failed).length === 0 || !this.#luns.some(({ own }) => own !== undefined))
+      quorum.fenced(host);
     return { done, failed };
   }
 
-  /**
-   * Registers all hosts on a LUN that has forgotten its registrations. A fence reserves the LUN afterwards, and writes of an unregistered
-   * host would then fail.
-   *
-   * @throws PluginError `LunNotGuarded` if a host cannot register yet.
-   */
-  async #registerOthers(scsiId: string): Promise<void> {
-    if (!this.#hasThirdHost) return;
-    if ((await this.#keeper.mutex.run(scsiId, () => this.#keeper.check(scsiId))) !== 'open') return;
-    await this.#keeper.protect(scsiId);
-    const { state, why = state } = this.#keeper.luns.get(scsiId)?.state ?? { state: 'well' };
-    if (state === 'open') throw new PluginError('LunNotGuarded', why);
+  async #awaitFence(lun: WatchedLun, host: number, end: number): Promise<void> {
+    for (; ; await sleep(pause)) {
+      requireRegistered(lun, lun.state.state);
+      const why =
+        this.#whyUnfinished(lun, host) ?? (this.#mayWrite(lun, host) ? 'it is not lost yet' : undefined);
+      if (why === undefined) return;
+      if (performance.now() > end) throw new PluginError('NotFenced', why);
+    }
   }
 
-  /** A fence reserves a LUN itself only in a cluster of two hosts. A third host may have lost its registration since it was asked. */
-  #whyNotReserve(scsiId: string): string | undefined {
-    if (this.#hasThirdHost) return 'not all hosts are registered on it yet';
-    return this.#keeper.findLatePath(scsiId);
+  #whyUnfinished(lun: WatchedLun, host: number): string | undefined {
+    return this.#referee.decideOn(lun)?.unfinished.get(host);
+  }
+
+  #mayWrite(lun: WatchedLun, host: number): boolean {
+    return this.#referee.decideOn(lun)?.writers.includes(host) !== false;
   }
 
   /** @param joins the count of joins when the fence was requested. */
-  async #takeFrom(scsiId: string, host: number, joins: number): Promise<void> {
-    const state = await this.#keeper.check(scsiId);
-    const lun = this.#keeper.luns.get(scsiId);
-    if (state === undefined || lun === undefined) return;
-    const hindrance = isRegistered(state)
-      ? !lun.isReserved && this.#whyNotReserve(scsiId)
-      : (lun.state.why ?? state);
-    if (hindrance) throw new PluginError('LunNotGuarded', hindrance);
-    const paths = this.#contact.untilRejoined(this.#host.pathsTo(scsiId), host, joins);
+  async #fenceSlotless(lun: WatchedLun, host: number, joins: number): Promise<void> {
+    const contact = this.#contact;
+    // A fence reserves a LUN itself only in a cluster of two hosts. A third host may not be registered.
+    const isPair = contact.self.place !== undefined;
+    if (!isPair) await this.#keeper.protect(lun);
     try {
-      await fenceOnLun(paths, this.#contact.self, this.#contact.contender(host));
-      lun.seenAt = performance.now();
+      await this.#keeper.mutex.run(lun.scsiId, async () => {
+        await this.#keeper.beat(lun);
+        requireRegistered(lun, lun.state.state);
+        const isOpen = lun.view?.found.reservation === undefined;
+        const hindrance = isPair
+          ? this.#keeper.findLatePath(lun)
+          : (lun.whyOpen ?? 'not all hosts are registered on it yet');
+        if (isOpen && hindrance) throw new PluginError('LunNotGuarded', hindrance);
+        const paths = contact.untilRejoined(this.#host.pathsTo(lun.scsiId), host, joins);
+        await fenceOnLun(paths, contact.self, contact.contender(host));
+      });
     } finally {
       // The other host may have been faster, and the next LUN depends on the winner of this one.
-      await this.#keeper.check(scsiId);
+      await this.#keeper.beat(lun);
     }
   }
+}
+
+function requireRegistered(lun: WatchedLun, state: WatchedLun['state']['state']): void {
+  if (!isRegistered(state)) throw new PluginError('LunNotGuarded', lun.state.why ?? state);
 }

@@ -1,210 +1,205 @@
-/** Keeps this host registered on its LUNs: reads the registrations, and carries out the decision of lun-decision.ts. */
+/** Reads this host's LUNs, and carries out the decision there: heartbeats, registrations, reservations and fences. */
 import { log } from '../../src/posix/log.ts';
+import { messageOf } from '../../src/text/error-message.ts';
 import type { GuardedLun } from '../guard/requests.ts';
-import {
-  type LunPath,
-  type Registrations,
-  readRegistrations,
-  reserve,
-  returnToLun,
-  unregister,
-} from '../reservations/index.ts';
+import { type LunPath, preempt, readRegistrations, reserve } from '../reservations/index.ts';
+import { keyBeside } from '../reservations/keys.ts';
+import type { Slot } from '../witness/slot.ts';
 import type { Contact } from './contact.ts';
 import { KeyedMutex } from './keyed-mutex.ts';
-import { type LunFacts, type LunStep, mustSuspend, nextStep } from './lun-decision.ts';
-import { isMappedAgain } from './lun-reader.ts';
-import type { LunRegistration } from './lun-registration.ts';
-import { WriteSuspension, type WriteSuspensionHost } from './write-suspension.ts';
+import { isMappedAgain, withFirst } from './lun-reader.ts';
+import type { Referee } from './referee.ts';
+import type { WatchedLun } from './watched-lun.ts';
 
-export interface LunKeeperHost extends WriteSuspensionHost {
+export interface LunKeeperHost {
   /** The current paths of this host to a LUN. */
   pathsTo(scsiId: string): readonly LunPath[];
   /** Lets multipathd use only the paths with these names, without waiting for that. Fake hosts may lack it. */
   admitPaths?(scsiId: string, registered: ReadonlySet<string>): void;
+  /** Whether the connections of this host's dlm outlive the longest gap. */
+  outlivesGap(): boolean;
   /** Resets the host at once. */
   reset(why: string): void;
 }
 
+/** The most steps that follow each other without a pause. A fence has three. */
+const mostSteps = 4;
+
 export class LunKeeper {
-  /** By SCSI id. */
-  readonly luns = new Map<string, LunRegistration>();
-  /** Callers hold a LUN's lock during `check`, and while they change its registrations. */
+  /** Callers hold a LUN's lock while they change its registrations. */
   readonly mutex = new KeyedMutex();
-  readonly writes: WriteSuspension;
+  /** Heartbeats have locks of their own, because a registration can wait for a dead path. */
+  readonly #beats = new KeyedMutex();
   readonly #host: LunKeeperHost;
   readonly #contact: Contact;
+  readonly #referee: Referee;
 
-  constructor(host: LunKeeperHost, contact: Contact) {
+  constructor(host: LunKeeperHost, contact: Contact, referee: Referee) {
     this.#host = host;
     this.#contact = contact;
-    this.writes = new WriteSuspension(host, contact.quorum);
+    this.#referee = referee;
   }
 
-  /**
-   * Reserves a LUN, so that only registered hosts can write. All hosts that use the LUN must be registered before, because a write of
-   * an unregistered host would fail.
-   */
-  async protect(scsiId: string): Promise<void> {
-    const lun = this.luns.get(scsiId);
-    if (lun === undefined) return;
-    const paths = this.#host.pathsTo(scsiId);
-    if ((await readRegistrations(paths, lun.key)).reservation !== undefined) return;
-    const { joins } = this.#contact.quorum;
-    try {
-      const users = await this.#contact.inTouch().peers.registerUsers(scsiId);
-      // The LUN may have forgotten the hosts that answered first.
-      const { others } = await readRegistrations(paths, lun.key);
-      const late = users.find((host) => ![lun.key, ...others].includes(this.#contact.contender(host).key));
-      if (late !== undefined) throw new Error(`It has forgotten node ${late} again`);
-      // Hosts that were lost during the request have not answered. They may be the majority that fences this host.
-      this.#contact.refuseCutOff();
-      // They may also have returned, and use the LUN without a registration.
-      if (this.#contact.quorum.joins !== joins) throw new Error('A host has joined the cluster meanwhile');
-    } catch (error) {
-      lun.state = { state: 'open', why: (error as Error).message };
-      log('warning', `every host can write to the LUN ${scsiId} for now: ${(error as Error).message}`);
-      return;
-    }
-    await reserve(paths, lun.key);
-    lun.state = { state: 'well' };
+  /** Reads a LUN, and writes a heartbeat. Reads again after a new verdict, because the next step of a fence depends on that. */
+  async beat(lun: WatchedLun, state?: Slot['state']): Promise<void> {
+    await this.#beats.run(lun.scsiId, async () => {
+      for (let step = 0; step < mostSteps && !lun.isReplaced; step += 1) {
+        if (this.#referee.luns.get(lun.scsiId) !== lun || lun.own?.state === 'left') return;
+        const began = performance.now();
+        lun.noteOutcome(began, await this.#readAndWrite(lun, began, state).catch(() => false));
+        if (lun.heartbeat.durable === lun.durable || lun.silence !== undefined) break;
+      }
+      if (lun.isReplaced) await this.#keepFromOtherLun(lun);
+      if (this.#referee.decideOn(lun)?.mayResume && !lun.isJoining)
+        this.#referee.writes.set(lun.scsiId, false);
+    });
   }
 
-  findLatePath(scsiId: string): string | undefined {
-    return this.luns.get(scsiId)?.findLatePath(this.#host.pathsTo(scsiId));
-  }
-
-  /** Reads the registrations on a LUN and acts on them. Answers undefined if the LUN is not guarded. */
-  async check(scsiId: string): Promise<GuardedLun['state'] | undefined> {
-    const lun = this.luns.get(scsiId);
-    if (lun === undefined) return undefined;
-    const before = performance.now();
-    try {
-      if (lun.reader.replacement === undefined) await this.#reconcile(scsiId, lun, before);
-    } catch (error) {
-      lun.state = { state: 'silent', why: (error as Error).message };
-      lun.silentSince ??= before;
+  /** Answers whether other hosts can see that this one is alive, if they can at all. */
+  async #readAndWrite(lun: WatchedLun, began: number, state: Slot['state'] | undefined): Promise<boolean> {
+    const { scsiId, key, heartbeat } = lun;
+    const [paths, { durable }] = [this.#host.pathsTo(scsiId), heartbeat];
+    const answers = await lun.reader
+      .read(paths, key, lun.unprovenSince !== undefined, () => {
+        log('error', `this host suspends its writes: ${lun.reader.replacement}`);
+        this.#referee.decide();
+      })
+      .catch((error: unknown) => {
+        lun.silence = { since: lun.silence?.since ?? began, why: messageOf(error) };
+        throw error;
+      });
+    const view = lun.noteReading(answers, durable);
+    let step = this.#referee.decideOn(lun);
+    if (step?.registration === 'keep' && !lun.isRegistering) {
+      const wasUnproven = lun.unprovenSince !== undefined;
+      if (lun.wasMissing)
+        log('warning', `the LUN ${scsiId} had forgotten this host, which is registered again`);
+      lun.noteProof(view);
+      this.#host.admitPaths?.(scsiId, lun.registration.registered);
+      if (wasUnproven) step = this.#referee.decideOn(lun);
     }
-    if (lun.reader.replacement !== undefined) {
-      lun.state = { state: 'replaced', why: lun.reader.replacement };
-      lun.silentSince ??= before;
-      await this.#keepFromOtherLun(scsiId);
-    }
-    return lun.state.state;
+    if (step === undefined || step.end !== undefined || lun.isReplaced) return false;
+    // A host that may be fenced must not begin a life, because marks name the last one.
+    if (lun.own === undefined && lun.wasMissing) return true;
+    const content = {
+      ...step.news,
+      state: state ?? (lun.isJoining ? 'joining' : 'active'),
+      outlivesGap: this.#host.outlivesGap(),
+    };
+    return (
+      (await heartbeat.write(paths, answers, view, this.#referee.configured, content)) ||
+      lun.own === undefined
+    );
   }
 
   /**
    * Never resumes the writes, because gfs2 may have cached blocks of the other LUN, or counts blocks as written that went there. The reset
    * waits for the right mapping, so that VMs on other SRs run until it helps.
    */
-  async #keepFromOtherLun(scsiId: string): Promise<void> {
-    this.writes.suspend(scsiId);
-    if (await isMappedAgain(this.#host.pathsTo(scsiId)))
-      this.#host.reset(`Its filesystem may have used another LUN in place of ${scsiId}`);
+  async #keepFromOtherLun(lun: WatchedLun): Promise<void> {
+    lun.silence ??= { since: performance.now(), why: 'A path leads to another LUN' };
+    if (!lun.isJoining && (await isMappedAgain(this.#host.pathsTo(lun.scsiId))))
+      this.#host.reset(`Its filesystem may have used another LUN in place of ${lun.scsiId}`);
   }
 
-  async #reconcile(scsiId: string, lun: LunRegistration, before: number): Promise<void> {
-    const paths = this.#host.pathsTo(scsiId);
-    const found = await lun.reader.read(paths, lun.key, () => {
-      log('error', `this host suspends its writes: ${lun.reader.replacement}`);
-      this.writes.suspend(scsiId);
+  /** Removes the registrations of fenced hosts, and registers this host's paths. */
+  async repair(lun: WatchedLun): Promise<void> {
+    await this.mutex.run(lun.scsiId, async () => {
+      for (const step of [this.#preempt, this.#register]) {
+        if (lun.silence === undefined && (await step.call(this, lun).catch(() => true))) await this.beat(lun);
+      }
     });
-    lun.silentSince = undefined;
-    lun.reachedSince = undefined;
-    lun.isReserved = found.reservation !== undefined;
-    lun.wasMissing ||= found.own === 0;
-    if (lun.wasMissing) this.writes.suspend(scsiId);
-    else lun.reading = { at: before, others: found.others };
-    switch (await this.#decide(scsiId, lun, found)) {
-      case 'reset':
-        lun.state = { state: 'fenced', why: 'Others have taken this host from the LUN' };
-        this.#host.reset(`Its registration on the LUN ${scsiId} was taken away`);
-        return;
-      case 'withdraw':
-        lun.state = {
-          state: 'unknown',
-          why: 'This host was cut off from the others while it registered again',
-        };
-        await unregister(paths, lun.key);
-        return;
-      case 'wait':
-        lun.state = {
-          state: 'unknown',
-          why: 'The target has forgotten all registrations, and this host does not hear a majority of the others. Repair the network between them',
-        };
-        return;
-      case 'register':
-        await this.#keep(scsiId, lun, found, before);
-        log('warning', `the LUN ${scsiId} had forgotten this host, which is registered again`);
-        return;
-      case 'keep':
-        await this.#keep(scsiId, lun, found, before);
-        return;
-      case 'return':
-        await this.#keep(scsiId, lun, await readRegistrations(paths, lun.key), before);
+  }
+
+  /** Reads a LUN now, and acts. */
+  async check(lun: WatchedLun): Promise<GuardedLun['state']> {
+    await this.beat(lun);
+    await this.repair(lun);
+    return lun.state.state;
+  }
+
+  /** Answers whether it has sent a change. */
+  async #preempt(lun: WatchedLun): Promise<boolean> {
+    const findVictims = (): readonly number[] => this.#referee.decideOn(lun)?.preempt ?? [];
+    if (findVictims().length === 0) return false;
+    // The host may have restarted and joined, and this one may not have received that yet.
+    await this.#contact.inTouch().peers.awaitMessages();
+    const { joins } = this.#contact.quorum;
+    for (const host of findVictims()) {
+      const paths = this.#contact.untilRejoined(this.#host.pathsTo(lun.scsiId), host, joins);
+      await preempt(withFirst(paths, lun.reader.fastest), lun.key, keyBeside(lun.key, host));
+      log('warning', `the registration of the lost node ${host} is taken away from the LUN ${lun.scsiId}`);
     }
+    return true;
   }
 
-  /** Decides, and collects the facts that the decision needs. `return` means that the host has registered again by its note. */
-  async #decide(
-    scsiId: string,
-    lun: LunRegistration,
-    found: Registrations,
-  ): Promise<Exclude<LunStep, 'ask-peers' | 'ask-note'> | 'return'> {
-    const place = this.#contact.placeOf(this.#contact.facts?.nodeId);
-    const facts = (hearsPeers: boolean | undefined): LunFacts => ({
-      found,
-      wasMissing: lun.wasMissing,
-      hasStrangers: this.#contact.strangers(found.others).length > 0,
-      seenAt: lun.seenAt,
-      quorum: this.#contact.quorum,
-      hearsPeers,
-      hasNotes: place !== undefined,
-      hasWonEarlierLuns: [...this.luns].every(([id, earlier]) => id >= scsiId || this.#hasWon(earlier)),
-    });
-    let step = nextStep(facts(undefined));
-    if (step === 'ask-peers') step = nextStep(facts(await this.#contact.hasAllMessages()));
-    if (step === 'ask-peers') throw new Error('The peers were asked already.');
-    if (step !== 'ask-note') return step;
-    if (place === undefined) return 'wait';
-    const { mayBeFenced } = this.#contact.quorum;
-    const registered = await returnToLun(this.#host.pathsTo(scsiId), { key: lun.key, place }, mayBeFenced);
-    if (registered === undefined) return 'reset';
-    lun.restore(registered);
-    lun.wasMissing = false;
-    log('warning', `the LUN ${scsiId} had forgotten both hosts, and this one continues there`);
-    return 'return';
+  /** Answers whether it has sent a change. */
+  async #register(lun: WatchedLun): Promise<boolean> {
+    const { view, registration } = lun;
+    const paths = this.#host.pathsTo(lun.scsiId);
+    const mayRegister = (): boolean => {
+      const step = this.#referee.decideOn(lun);
+      return (
+        step?.registration === 'register' || (step?.registration === 'keep' && step.suspend === undefined)
+      );
+    };
+    // A new registration tells another cluster that this host is alive, before that cluster takes the SR over.
+    if (view === undefined || ((await registration.isWhole(paths, view.found)) && !view.hasStrangers))
+      return false;
+    if (!mayRegister()) return false;
+    try {
+      await registration.complete(paths, view.found, () => {
+        if (lun.isRegistering ? this.#referee.decideOn(lun)?.end !== undefined : !mayRegister())
+          throw new Error('this host may be fenced');
+        lun.isRegistering = true;
+      });
+    } catch {
+      // The next check registers the paths that have failed.
+    }
+    if (!lun.isRegistering) return false;
+    lun.isRegistering = false;
+    lun.unprovenSince = performance.now();
+    return true;
   }
 
-  /** A registration alone proves nothing, because the peer can still win a LUN on which both hosts are registered. */
-  #hasWon({ state, reading }: LunRegistration): boolean {
-    const keys = (this.#contact.facts?.members ?? []).map(
-      ({ nodeId }) => this.#contact.contender(nodeId).key,
-    );
-    return (
-      isRegistered(state.state) && reading !== undefined && !reading.others.some((key) => keys.includes(key))
-    );
-  }
-
-  /** Keeps this host registered on all paths, and suspends or resumes its writes. */
-  async #keep(scsiId: string, lun: LunRegistration, found: Registrations, before: number): Promise<void> {
-    const paths = this.#host.pathsTo(scsiId);
-    await lun.complete(paths, found);
-    lun.wasMissing = false;
-    lun.seenAt = before;
-    this.#host.admitPaths?.(scsiId, lun.registered);
-    await lun.removeFenced(paths, found.others);
-    if (mustSuspend(found, this.#contact.quorum)) {
-      this.writes.suspend(scsiId);
-      lun.state = {
-        state: 'held',
-        why: 'This host is cut off from the other hosts, and they may be fencing it',
-      };
+  /**
+   * Reserves a LUN, so that only registered hosts can write. All hosts that use the LUN must be registered before, because a write of
+   * an unregistered host would fail.
+   */
+  async protect(lun: WatchedLun): Promise<void> {
+    const { scsiId, key, view } = lun;
+    if (view === undefined || view.found.reservation !== undefined) return;
+    const paths = withFirst(this.#host.pathsTo(scsiId), lun.reader.fastest);
+    const { joins } = this.#contact.quorum;
+    const refuseLostUsers = (): void => {
+      if (!this.#referee.decideOn(lun)?.mayReserve)
+        throw new Error('A host that uses it is not in the cluster');
+    };
+    try {
+      refuseLostUsers();
+      const users = await this.#contact.inTouch().peers.registerUsers(scsiId);
+      // The LUN may have forgotten the hosts that answered first.
+      const { own, others } = await readRegistrations(paths, key);
+      const keys = own > 0 ? [key, ...others] : others;
+      const late = users.find((host) => !keys.includes(keyBeside(key, host)));
+      if (late !== undefined) throw new Error(`It has forgotten node ${late} again`);
+      // Hosts that were lost during the request have not answered. They may be the side that continues.
+      refuseLostUsers();
+      // They may also have returned, and use the LUN without a registration.
+      if (this.#contact.quorum.joins !== joins) throw new Error('A host has joined the cluster meanwhile');
+    } catch (error) {
+      const why = messageOf(error);
+      if (why !== lun.whyOpen) log('warning', `every host can write to the LUN ${scsiId} for now: ${why}`);
+      lun.whyOpen = why;
+      this.#referee.decide();
       return;
     }
-    if (lun.reader.replacement === undefined) this.writes.resumeIfSafe(scsiId, found.others.length, before);
-    if (found.reservation !== undefined) lun.state = { state: 'well' };
-    // An earlier state says why the LUN could not be reserved.
-    else if (lun.state.state !== 'open') lun.state = { state: 'open', why: 'Its reservation has ended' };
+    await reserve(paths, key);
+    await this.beat(lun);
+  }
+
+  findLatePath({ scsiId, registration }: WatchedLun): string | undefined {
+    return registration.findLatePath(this.#host.pathsTo(scsiId));
   }
 }
 

@@ -16,12 +16,14 @@ import { followXapi } from '../ha/xapi-health.ts';
 import { hostFiles } from '../host-files.ts';
 import { joinPort } from '../members/invitation.ts';
 import { Invitations } from '../members/invitations.ts';
+import { plugLate } from '../pool/late-plug.ts';
 import { tryOpenPorts } from '../ports.ts';
 import { KernelPath } from '../reservations/index.ts';
 import { followPool } from './follow-pool.ts';
 import { haHost } from './ha-host.ts';
 import { followKernelFaults } from './kernel-faults.ts';
 import { kernelHost } from './kernel-host.ts';
+import { latePlugHost } from './late-plug-host.ts';
 import { Monitor } from './monitor.ts';
 import { leaveAtShutdown } from './shutdown.ts';
 import { Watchdog } from './watchdog.ts';
@@ -65,11 +67,13 @@ async function main(): Promise<void> {
     invitations.updateFirewall(),
     monitor.followCluster(ending.signal),
     monitor.luns.watch(ending.signal),
+    monitor.followQuorum(ending.signal),
     monitor.followMembers(ending.signal),
     monitor.stalemate.watch(ending.signal),
     ha.follow(ending.signal),
     followXapi(ha, xapiService, kernelHost.reset, ending.signal),
     followPool(ending.signal),
+    plugLate(latePlugHost, () => monitor.isQuorate, ending.signal),
     followKernelFaults(
       () => monitor.luns.list.length > 0,
       (event) => arraySpace.handle(event),
@@ -80,9 +84,13 @@ async function main(): Promise<void> {
   notifySystemd('READY=1');
   while (!ending.signal.aborted) {
     notifySystemd('WATCHDOG=1');
-    watchdog.update(ha.lease.state, monitor.luns.list.length > 0);
+    const luns = monitor.luns.list;
+    // If the array can forget a fence, the others rely on the reset of a host that hangs.
+    if (luns.some(({ forgets }) => forgets)) watchdog.loadDriver();
+    watchdog.update(ha.lease.state, luns.length > 0);
     await sleep(beat, undefined, { signal: ending.signal }).catch(() => {});
   }
+  kernelHost.holdDlm(false);
   const isInUse = ha.replica.state !== undefined || monitor.luns.list.length > 0;
   if (isInUse && (await isShuttingDown().catch(() => false)))
     await leaveAtShutdown(monitor.luns, ha, removeSuspendable);
@@ -100,6 +108,7 @@ async function answer(
 ): Promise<AnswerTo<Request['call']>> {
   if (request.call === 'invite') return await invitations.make();
   if (request.call === 'doubt') return await monitor.mayHaveBeenLost();
+  if (request.call === 'waits') return monitor.waits;
   if (request.call === 'guard') await monitor.luns.guard(request.scsiId);
   if (request.call === 'check') await monitor.luns.reach(request.scsiId);
   if (request.call === 'release') await monitor.luns.release(request.scsiId);

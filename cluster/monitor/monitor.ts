@@ -9,9 +9,10 @@ import { type ClusterFacts, Contact } from './contact.ts';
 import { Luns, type LunsHost } from './luns.ts';
 import type { Outcome, Task } from './messages.ts';
 import { Peers } from './peers.ts';
+import type { RingHost } from './ring.ts';
 import { Stalemate, type StalemateHost, type StalemateTask } from './stalemate.ts';
 
-export interface Host extends MembersHost, StalemateHost, LunsHost {
+export interface Host extends MembersHost, StalemateHost, LunsHost, RingHost {
   /** Joins the group of all monitors; rejects while corosync does not run. */
   joinGroup(): Promise<Group>;
   askCluster(): Promise<ClusterFacts>;
@@ -32,7 +33,7 @@ export class Monitor {
   readonly stalemate: Stalemate;
   readonly luns: Luns;
   readonly #host: Host;
-  readonly #contact = new Contact();
+  readonly #contact: Contact;
   #ha: HighAvailability | undefined;
   /** How often hosts have joined or left. */
   #changes = 0;
@@ -41,9 +42,11 @@ export class Monitor {
 
   constructor(host: Host) {
     this.#host = host;
+    this.#contact = new Contact(host);
     this.luns = new Luns(host, this.#contact);
     this.members = new Members(host, (task) => this.#contact.inTouch().peers.ask(task));
     this.stalemate = new Stalemate(host, this.#contact.quorum, async () => {
+      if (this.luns.referee.decide().decidesSplit) return;
       const { peers, facts } = this.#contact.inTouch();
       await peers.ask({ goesOn: facts.nodeId });
     });
@@ -53,13 +56,16 @@ export class Monitor {
   addHa(host: HaHost): HighAvailability {
     const contact = this.#contact;
     this.#ha = new HighAvailability(host, {
+      gap: this.#host.times.gap,
       quorum: contact.quorum,
       ask: (task) => contact.inTouch().peers.ask(task),
       tell: (task) => contact.inTouch().peers.tell(task),
       hasAllMessages: () => contact.hasAllMessages(),
       lastReading: (scsiId) => this.luns.lastReading(scsiId),
     });
-    return this.#ha;
+    const ha = this.#ha;
+    this.luns.referee.leases = () => ha.leases;
+    return ha;
   }
 
   /** Follows the cluster while the process lives. */
@@ -71,6 +77,9 @@ export class Monitor {
         await this.#learn();
         this.#contact.peers = new Peers(group, {
           updateHosts: (hosts) => this.#updateHosts(hosts),
+          noteProbe: (from, sentAt) => {
+            if (this.#contact.ring.noteProbe(from, sentAt)) this.luns.look();
+          },
           handle: (task) => this.#handle(task),
         });
         said = '';
@@ -81,10 +90,47 @@ export class Monitor {
         said = message;
       }
       this.#contact.peers = undefined;
-      this.#contact.quorum.update([], performance.now());
-      this.luns.updateWrites();
+      this.#contact.ring.noteEnd();
+      this.luns.referee.decide();
       await sleep(rejoinPause, undefined, { signal }).catch(() => {});
     }
+  }
+
+  /** Gives quorum to the present hosts whenever that is the decision, while the process lives. */
+  async followQuorum(signal: AbortSignal): Promise<void> {
+    const isDue = (): boolean =>
+      this.#contact.facts?.quorate === false && this.luns.referee.decide().grantsQuorum;
+    let lookedAt = performance.now();
+    while (!signal.aborted) {
+      await sleep(this.#host.times.beat / 2, undefined, { signal }).catch(() => {});
+      try {
+        // dlm may have learned of a clean leave after the last question.
+        const isInDoubt = this.#contact.quorum.mayBeFenced || this.#contact.facts?.quorate === false;
+        const isStale = isInDoubt && performance.now() - lookedAt > this.#host.times.late / 2;
+        if (signal.aborted || this.#contact.peers === undefined || !(isStale || isDue())) continue;
+        lookedAt = performance.now();
+        await this.#learn();
+        if (!isDue()) continue;
+        const { size } = this.#contact.quorum.present;
+        await this.#host.expectVotes(size);
+        log(
+          'warning',
+          `${size} of ${this.luns.referee.configured.length} hosts continue, and the others do not count`,
+        );
+        await this.members.recount();
+      } catch (error) {
+        log('info', `the present hosts have not got quorum: ${(error as Error).message}`);
+      }
+    }
+  }
+
+  get isQuorate(): boolean {
+    return this.#contact.peers !== undefined && this.#contact.facts?.quorate === true;
+  }
+
+  /** What the cluster waits for, in sentences. */
+  get waits(): readonly string[] {
+    return this.luns.referee.decide().waits;
   }
 
   /** Keeps corosync's configuration equal to the member list while the process lives. */
@@ -98,7 +144,7 @@ export class Monitor {
         await sleep(changePause, undefined, { signal }).catch(() => {});
       }
       // A question to corosync takes three processes, so it needs a reason.
-      const hasNews = change.aborted || this.#contact.quorum.mayBeFenced || !this.#isInStep();
+      const hasNews = change.aborted || !this.#isInStep();
       if (signal.aborted || this.#contact.peers === undefined || !hasNews) continue;
       try {
         if (change.aborted) await this.members.tell();
@@ -123,7 +169,7 @@ export class Monitor {
   /** Asks all hosts to fence a host. */
   async fence(host: number): Promise<void> {
     const { peers } = this.#contact.inTouch();
-    this.luns.requireUnfenced(host);
+    await this.luns.fencing.awaitRight(host);
     await peers.ask({ fence: host });
     log('warning', `node ${host} is fenced: it cannot write to any LUN of the cluster`);
     this.#host.tellFenced(host);
@@ -147,8 +193,8 @@ export class Monitor {
 
   #updateHosts(hosts: readonly number[]): void {
     this.#changes += 1;
-    this.#contact.quorum.update(hosts, performance.now());
-    this.luns.updateWrites();
+    this.#contact.ring.noteHosts(hosts);
+    this.luns.look();
     this.#ha?.noteMembership();
     this.#change.abort();
     // Hosts may have been added.
@@ -156,7 +202,7 @@ export class Monitor {
   }
 
   #handle(task: Task): Promise<Outcome> {
-    if ('fence' in task) return this.luns.takeAway(task.fence);
+    if ('fence' in task) return this.luns.fencing.fence(task.fence);
     if ('register' in task) return this.luns.beRegistered(task.register);
     if ('reach' in task) return this.luns.reach(task.reach);
     return this.#takeNote(task);

@@ -36,7 +36,11 @@ class FakeGroup implements Group {
 it('rejects an unknown request at once', async () => {
   const group = new FakeGroup();
   const others: string[] = [];
-  const handlers = { updateHosts: () => {}, handle: async () => ({ done: [], failed: {} }) };
+  const handlers = {
+    updateHosts: () => {},
+    noteProbe: () => {},
+    handle: async () => ({ done: [], failed: {} }),
+  };
   const peers = new Peers(group, handlers);
   void peers.follow();
   const send = group.send.bind(group);

@@ -23,6 +23,8 @@ interface Round {
 export interface PeerHandlers {
   /** Receives the hosts that are online now. */
   updateHosts(hosts: readonly number[]): void;
+  /** Receives a probe. `sentAt` is undefined for the probe of another host. */
+  noteProbe(from: number, sentAt: number | undefined): void;
   /** Does this host's part of a task. */
   handle(task: Task): Promise<Outcome>;
 }
@@ -130,6 +132,10 @@ export class Peers {
     }
   }
 
+  async probe(sentAt: number): Promise<void> {
+    await this.#say({ say: 'probe', id: String(sentAt) });
+  }
+
   /** Sends a task to every host, and ignores the answers. */
   async tell(task: Task): Promise<void> {
     await this.#say({ say: 'do', id: randomUUID(), task });
@@ -153,6 +159,10 @@ export class Peers {
 
   #receive(message: Message, from: number): void {
     const isOwn = from === this.#group.self.nodeId;
+    if (message.say === 'probe') {
+      this.#handlers.noteProbe(from, isOwn ? Number(message.id) : undefined);
+      return;
+    }
     if (message.say === 'call') {
       if (!isOwn) void this.#say({ say: 'here', id: message.id }).catch(() => {});
       else if (this.#members.size === 1) this.#calls.get(message.id)?.('heard');

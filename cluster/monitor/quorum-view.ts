@@ -81,6 +81,11 @@ export class QuorumView {
     return !this.#votes.members.some(({ nodeId }) => this.#fenced.has(nodeId));
   }
 
+  /** Whether the present hosts need no LUN to know that they continue. More than half of the hosts could start without them. */
+  get isBacked(): boolean {
+    return !this.mayBeFenced && this.#present.size * 2 >= (this.#votes?.members.length ?? 0);
+  }
+
   /** Whether this host may have been fenced since a time without hearing of it. */
   wasInDoubtSince(time: number): boolean {
     return this.mayBeFenced || this.#doubtedAt >= time;

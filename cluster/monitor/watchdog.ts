@@ -22,6 +22,7 @@ export class Watchdog {
   /** Whether it runs although the device is closed. */
   #isAbandoned = false;
   #said = false;
+  #loading: Promise<void> | undefined;
 
   /** Feeds it, lets it run out, or switches it off. */
   update(lease: LeaseState, hasLuns: boolean): void {
@@ -43,11 +44,17 @@ export class Watchdog {
       this.#close();
       rmSync(device);
     }
-    // XCP-ng does not load the driver of Xen's watchdog by itself.
-    if (!existsSync(device) && existsSync('/proc/xen/capabilities')) await run('modprobe', ['xen_wdt']);
+    await loadXenDriver();
     const seconds = this.#setTimeout(forLease);
     if (Math.abs(seconds - watchdogTimeout) > rounding)
       throw new Error(`its driver has no timeout of ${watchdogTimeout} s`);
+  }
+
+  /** Tries once to get a watchdog on a host that has none. */
+  loadDriver(): void {
+    this.#loading ??= loadXenDriver().catch(({ message }: Error) =>
+      log('warning', `this host has no watchdog: ${message}`),
+    );
   }
 
   #open(): number {
@@ -91,4 +98,9 @@ export class Watchdog {
     this.#fd = undefined;
     this.#range = undefined;
   }
+}
+
+/** XCP-ng does not load the driver of Xen's watchdog by itself. */
+async function loadXenDriver(): Promise<void> {
+  if (!existsSync(device) && existsSync('/proc/xen/capabilities')) await run('modprobe', ['xen_wdt']);
 }

@@ -6,10 +6,10 @@ export class CancellablePath implements LunPath {
   readonly name: string;
   readonly scsiId: string | undefined;
   readonly #path: LunPath;
-  readonly #check: () => void;
+  readonly #check: (block: Uint8Array) => unknown;
 
   /** @param check runs before each command, and throws to cancel the rest. */
-  constructor(path: LunPath, check: () => void) {
+  constructor(path: LunPath, check: (block: Uint8Array) => unknown) {
     this.name = path.name;
     this.scsiId = path.scsiId;
     this.#path = path;
@@ -21,7 +21,7 @@ export class CancellablePath implements LunPath {
   }
 
   async command(block: Uint8Array, transfer?: Transfer): Promise<ScsiAnswer> {
-    this.#check();
+    this.#check(block);
     return await this.#path.command(block, transfer);
   }
 }

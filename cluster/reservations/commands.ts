@@ -30,6 +30,7 @@ const none: Key = '0'.repeat(16);
 /** Service actions. */
 const readKeys = 0;
 const readReservation = 1;
+const reportCapabilities = 2;
 const actions = { register: 0, reserve: 1, preempt: 4, preemptAndAbort: 5, registerAndIgnore: 6 } as const;
 /** Byte 20 of the parameters: registrations outlive a power loss of the target. */
 const throughPowerLoss = 1;
@@ -44,6 +45,7 @@ const checkCondition = 2;
 const conflict = 0x18;
 const illegalRequest = 5;
 const unitAttention = 6;
+const dataProtect = 7;
 const abortedCommand = 0x0b;
 const notReady = 2;
 /** Qualifiers of NOT READY that pass: the LUN starts, or its ports change their roles. */
@@ -70,6 +72,14 @@ export async function askRegistered(path: LunPath): Promise<RegisteredKeys> {
 /** The reservation that is held, if any. */
 export async function askReservation(path: LunPath): Promise<Reservation | undefined> {
   return parseReservation(await ask(path, (length) => persistentReserveIn(readReservation, length), 64));
+}
+
+/** Whether the LUN keeps its registrations through a power loss now (PTPL_A). False if it does not say. */
+export async function askPersistence(path: LunPath): Promise<boolean> {
+  const answer = await send(path, persistentReserveIn(reportCapabilities, 8), { dataIn: 8 });
+  if (answer.status === good) return ((answer.data[3] ?? 0) & 1) === 1;
+  if (isUnsupported(answer.sense)) return false;
+  throw refusal(path, answer);
 }
 
 /** Registers by a path, whatever was registered there before. */
@@ -114,31 +124,43 @@ export async function preemptBy(path: LunPath, key: Key, victim: Key): Promise<O
 
 /** Reads whole blocks from a place in bytes on. */
 export async function readBytes(path: LunPath, offset: number, length: number): Promise<Uint8Array> {
-  const blockSize = await askBlockSize(path);
+  return await readBlocks(path, await askBlockSize(path), offset, length);
+}
+
+/** Does the same if the size of a block is known. */
+export async function readBlocks(
+  path: LunPath,
+  blockSize: number,
+  offset: number,
+  length: number,
+): Promise<Uint8Array> {
   const command = read16(BigInt(offset / blockSize), length / blockSize);
   const answer = await send(path, command, { dataIn: length });
   if (answer.status === good) return answer.data;
   throw refusal(path, answer, 'cannot be read');
 }
 
-/** Writes whole blocks from a place in bytes on, durably. */
-export async function writeBytes(
+/** Writes whole blocks from a place in bytes on. `full`: the pool of a thin array has no space for them. */
+export async function writeBlocks(
   path: LunPath,
+  blockSize: number,
   offset: number,
   bytes: Uint8Array,
-): Promise<'done' | 'conflict'> {
-  const blockSize = await askBlockSize(path);
+  { isDurable }: { readonly isDurable: boolean },
+): Promise<'done' | 'conflict' | 'full'> {
   const command = write16(BigInt(offset / blockSize), bytes.length / blockSize);
   const written = await send(path, command, { dataOut: bytes });
   if (written.status === conflict) return 'conflict';
-  if (written.status !== good) throw refusal(path, written);
+  if (isSense(written.sense, dataProtect, 0x27) && written.sense?.ascq === 7) return 'full';
+  if (written.status !== good) throw refusal(path, written, 'cannot be written');
+  if (!isDurable) return 'done';
   const flushed = await send(path, synchronizeCache16(), {});
   // A LUN without a cache does not know the command.
-  if (flushed.status === good || flushed.sense?.key === illegalRequest) return 'done';
-  throw refusal(path, flushed);
+  if (flushed.status === good || isUnsupported(flushed.sense)) return 'done';
+  throw refusal(path, flushed, 'cannot be written');
 }
 
-async function askBlockSize(path: LunPath): Promise<number> {
+export async function askBlockSize(path: LunPath): Promise<number> {
   const long = await send(path, readCapacity16(32), { dataIn: 32 });
   const short = long.status === good ? undefined : await send(path, readCapacity10(), { dataIn: 8 });
   // Some know only the short one.

@@ -1,6 +1,6 @@
 /**
- * Decides which of two hosts continues with a LUN after they have lost each other. The registrations decide. If the target has forgotten
- * them, notes on the LUN decide.
+ * Fences a host that has no slot on the LUN, by the rules of older versions. Of two hosts that have lost each other, the faster one
+ * continues. If the target has forgotten the registrations, notes on the LUN decide.
  */
 import { PluginError } from '../../src/smapi/errors.ts';
 import type { Key } from './commands.ts';
@@ -10,7 +10,6 @@ import {
   preempt,
   readRegistrations,
   register,
-  registerAll,
   requireAllPaths,
   reserve,
   unregister,
@@ -58,38 +57,4 @@ export async function takeFromLun(
   if (!(await wasFenced(paths, own.place, own.key))) return;
   await unregister(paths, own.key);
   throw new PluginError('Preempted', 'The other host has fenced this one on the LUN.');
-}
-
-/**
- * Registers a host again on a LUN that has forgotten all hosts, unless the other host had fenced it. If both hosts are cut off from
- * each other, only one can reserve the LUN, and that one continues.
- *
- * @returns the names of the registered paths; undefined if the host was fenced.
- * @throws PluginError `LunSilent` also if one of the used paths does not answer; as the functions of reservations.
- */
-export async function returnToLun(
-  paths: readonly LunPath[],
-  { key, place }: { readonly key: Key; readonly place: Place },
-  isCutOff: boolean,
-): Promise<readonly string[] | undefined> {
-  // Check this first, because writes that are still under way would succeed after the registration.
-  if (await wasFenced(paths, place, key)) return undefined;
-  const registered = isCutOff ? await claim(paths, key) : await register(paths, key);
-  const { reservation } = await readRegistrations(paths, key);
-  const isOvertaken = isCutOff && reservation?.key !== key;
-  // The other host may have fenced this one at the same time.
-  if (!isOvertaken && !(await wasFenced(paths, place, key))) return registered;
-  await unregister(paths, key);
-  return undefined;
-}
-
-/** Registers all used paths, and reserves the LUN. After the reservation, a write by an unregistered path would fail. */
-async function claim(paths: readonly LunPath[], key: Key): Promise<readonly string[]> {
-  await requireAllPaths(paths);
-  const registered = await registerAll(paths, key).catch(async (error: unknown) => {
-    await unregister(paths, key);
-    throw error;
-  });
-  await reserve(paths, key);
-  return registered;
 }

@@ -1,6 +1,6 @@
 /**
- * Notes on a LUN about fenced hosts. A target can forget all registrations. If one of two hosts is lost then, the other one could
- * not know if it had been fenced itself before.
+ * Notes on a LUN about fenced hosts that have no slot there: hosts with an older version, and hosts of another cluster. After the target
+ * has forgotten all registrations, one of two such hosts could not know otherwise that it was fenced.
  *
  * They are in the space that gfs2 leaves alone, before the SR's label (docs/internals/sr-format.md): two places of 4096 bytes from byte 49152 on, one
  * for each host in the order of their numbers. There stands `GFS2-FN` and a line feed, the key of the host that was fenced, or zeros in
@@ -8,7 +8,7 @@
  */
 import { PluginError } from '../../src/smapi/errors.ts';
 import { byAnyPath } from './any-path.ts';
-import { type Key, readBytes, writeBytes } from './commands.ts';
+import { askBlockSize, type Key, readBytes, writeBlocks } from './commands.ts';
 import type { LunPath } from './lun-path.ts';
 
 const start = 49_152;
@@ -30,7 +30,10 @@ export async function noteFence(paths: readonly LunPath[], place: Place, victim:
   let isRefused = false;
   try {
     await byAnyPath(paths, async (path) => {
-      if ((await writeBytes(path, start + place * length, note)) === 'done') return;
+      const offset = start + place * length;
+      const outcome = await writeBlocks(path, await askBlockSize(path), offset, note, { isDurable: true });
+      if (outcome === 'done') return;
+      if (outcome === 'full') throw new Error('its array has no free space');
       isRefused = true;
       // Another path may be registered.
       throw new Error(`${path.name} is not registered`);
@@ -52,6 +55,12 @@ export async function noteFences(paths: readonly LunPath[], victims: readonly Ke
 /** Whether a note says that a host was fenced. */
 export async function wasFenced(paths: readonly LunPath[], place: Place, host: Key): Promise<boolean> {
   return (await readNote(paths, place)) === host;
+}
+
+/** Whether any note says that a host was fenced. */
+export async function isNoted(path: LunPath, host: Key): Promise<boolean> {
+  for (const place of places) if (await wasFenced([path], place, host)) return true;
+  return false;
 }
 
 /**

@@ -2,7 +2,7 @@
 export { CancellablePath } from './cancellable-path.ts';
 export type { Key } from './commands.ts';
 export { type ScsiDisk, withDisk } from './disk.ts';
-export { type Contender, fenceOnLun, returnToLun, takeFromLun } from './duel.ts';
+export { type Contender, fenceOnLun, takeFromLun } from './duel.ts';
 export { forgetFence, type Place } from './fence-notes.ts';
 export { KernelPath } from './kernel-path.ts';
 export type { LunPath, ScsiAnswer } from './lun-path.ts';

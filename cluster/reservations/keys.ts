@@ -4,17 +4,27 @@ import type { Key } from './commands.ts';
 
 /** The key of a host, from its number in corosync. No other host ever gets that number. */
 export function keyOf(cluster: string, nodeId: number): Key {
-  return `${prefixOf(cluster)}${nodeId.toString(16).padStart(4, '0')}`;
+  return keyBeside(prefixOf(cluster), nodeId);
 }
 
 /** The number of a key's host. Undefined for keys of other clusters. */
 export function hostOf(cluster: string, key: Key): number | undefined {
-  return key.startsWith(prefixOf(cluster)) ? Number.parseInt(key.slice(12), 16) : undefined;
+  return hostBeside(prefixOf(cluster), key);
+}
+
+/** The number of a key's host, if that is in the cluster of another key. */
+export function hostBeside(own: Key, key: Key): number | undefined {
+  return key.startsWith(own.slice(0, 12)) ? Number.parseInt(key.slice(12), 16) : undefined;
+}
+
+/** The key of a host in the cluster of another key. */
+export function keyBeside(own: Key, nodeId: number): Key {
+  return `${own.slice(0, 12)}${nodeId.toString(16).padStart(4, '0')}`;
 }
 
 /** A key of the same cluster that belongs to no host, because corosync's numbers begin at 1. */
 export function placeholderKey(key: Key): Key {
-  return `${key.slice(0, 12)}0000`;
+  return keyBeside(key, 0);
 }
 
 /** Each check of a LUN needs the prefix for every key. */

@@ -2,9 +2,8 @@
 import { setImmediate as turn } from 'node:timers/promises';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { guardedLuns } from '../../cluster/guard/guarded-luns.ts';
-import { Contact } from '../../cluster/monitor/contact.ts';
-import { Luns } from '../../cluster/monitor/luns.ts';
-import type { Peers } from '../../cluster/monitor/peers.ts';
+import type { Contact } from '../../cluster/monitor/contact.ts';
+import type { Luns } from '../../cluster/monitor/luns.ts';
 import {
   fenceOnLun,
   preempt,
@@ -12,10 +11,10 @@ import {
   register,
   registerAll,
   reserve,
-  returnToLun,
   unregister,
 } from '../../cluster/reservations/index.ts';
 import { check, FakeLun, FakePath } from './fake-lun.ts';
+import { startLoneMonitor } from './lone-monitor.ts';
 
 const [own, other] = ['6732aaaaaaaa0001', '6732aaaaaaaa0002'];
 const preemptAndAbort = 5;
@@ -93,42 +92,18 @@ it('fences the second of two hosts even if the first path is not registered', as
   expect([...lun.keys.values()]).toEqual([own]);
 });
 
-it('does not reserve a LUN that has forgotten two hosts, and has no room for all paths of the survivor', async () => {
-  lun.room = 1;
-  await expect(returnToLun([a, b], { key: own, place: 0 }, true)).rejects.toThrow('no more registrations');
-  expect([lun.isReserved, lun.keys.size]).toEqual([false, 0]);
-});
-
 /** The LUNs of node 1 of three. `registerUsers` stands for the other hosts, and answers the nodes that have registered. */
-function startHost(
-  paths: readonly FakePath[],
-  registerUsers: (contact: Contact) => Promise<number[]>,
-  kernel = { isSuspended: false, isReset: false },
-): Luns {
-  const contact = new Contact();
-  const facts = { name: 'test', nodeId: 1, hosts: 3, twoNode: false, quorate: true, gone: [] };
-  contact.facts = {
-    ...facts,
-    members: [1, 2, 3].map((nodeId) => ({ nodeId, name: `host${nodeId}`, online: true })),
-  };
-  contact.quorum.count(contact.facts);
-  contact.quorum.update([1, 2, 3], performance.now());
-  contact.peers = {
-    awaitMessages: async () => {},
-    registerUsers: () => registerUsers(contact),
-  } as unknown as Peers;
-  const host = {
+function startNode(paths: readonly FakePath[], registerUsers: (contact: Contact) => Promise<number[]>) {
+  return startLoneMonitor({
+    hosts: [1, 2, 3],
+    self: 1,
     guarded: guardedLuns,
     pathsTo: () => paths,
-    leavePaths: async () => {},
-    storageTimeout: 1000,
-    hasLeftoverLocks: async () => false,
-    reset: () => void Object.assign(kernel, { isReset: true }),
-    suspendWrites: async () => void Object.assign(kernel, { isSuspended: true }),
-    resumeWrites: async () => void Object.assign(kernel, { isSuspended: false }),
-  };
-  return new Luns(host, contact);
+    registerUsers,
+  });
 }
+
+const startHost = (...words: Parameters<typeof startNode>): Luns => startNode(...words).luns;
 
 it('registers only once if the array keeps one registration for two paths', async () => {
   const luns = startHost([a, new FakePath('b', lun, 'a')], async () => [1]);
@@ -169,7 +144,7 @@ it('stops a slow fence of a host that has restarted and registered again', async
   });
   await luns.guard('lun1');
   // Node 2 is online when the fence begins, because it has returned with stale locks.
-  const fence = luns.takeAway(2);
+  const fence = luns.fencing.fence(2);
   restart();
   expect((await fence).failed).toEqual({ lun1: expect.stringContaining('has joined the cluster meanwhile') });
   expect(lun.takesWrite('others')).toBe(true);
@@ -206,12 +181,12 @@ it('lets a healthy host write if the array forgets it again during a fence', asy
   await luns.guard('lun1');
   lun.forget();
   forgetsAgain = true;
-  expect((await luns.takeAway(3)).failed).toEqual({
+  expect((await luns.fencing.fence(3)).failed).toEqual({
     lun1: expect.stringContaining('forgotten node 2 again'),
   });
   expect(lun.takesWrite('others')).toBe(true);
   forgetsAgain = false;
-  expect(await luns.takeAway(3)).toEqual({ done: ['lun1'], failed: {} });
+  expect(await luns.fencing.fence(3)).toEqual({ done: ['lun1'], failed: {} });
   expect([lun.takesWrite('others'), lun.takesWrite('a third')]).toEqual([true, false]);
   await luns.release('lun1');
 });
@@ -238,9 +213,9 @@ describe("an array gives the LUN's number to another LUN", () => {
     ['the first path', [0]],
     ['the second path', [1]],
   ])('on %s: the host leaves that LUN alone, and is reset when its own is back', async (_paths, indexes) => {
-    const [foreign, kernel] = [new FakeLun('foreign'), { isSuspended: false, isReset: false }];
+    const foreign = new FakeLun('foreign');
     const moved = [a, b].filter((_, index) => indexes.includes(index));
-    const luns = startHost([a, b], async () => [1], kernel);
+    const { luns, kernel } = startNode([a, b], async () => [1]);
     const look = async (): Promise<void> => {
       await luns.reach('lun1');
       await turn();
@@ -248,14 +223,17 @@ describe("an array gives the LUN's number to another LUN", () => {
     await luns.guard('lun1');
     for (const path of moved) path.lun = foreign;
     await look();
-    expect(kernel).toEqual({ isSuspended: true, isReset: false });
+    expect(kernel).toEqual({ isSuspended: true, resets: [] });
     await look();
     await expect(luns.guard('lun1')).rejects.toThrow('leads to the LUN 1foreign, and not to 1fake');
     expect(luns.list).toMatchObject([{ state: 'replaced' }]);
-    expect([foreign.asked, kernel]).toEqual([[], { isSuspended: true, isReset: false }]);
+    expect([foreign.asked, kernel]).toEqual([[], { isSuspended: true, resets: [] }]);
     for (const path of moved) path.lun = lun;
     await look();
-    expect(kernel).toEqual({ isSuspended: true, isReset: true });
+    expect(kernel).toEqual({
+      isSuspended: true,
+      resets: [expect.stringContaining('may have used another LUN')],
+    });
     await luns.release('lun1');
   });
 
@@ -272,14 +250,13 @@ describe("an array gives the LUN's number to another LUN", () => {
     ['has no page with the id', check(5, 0x24)],
     ['sends the id of its LUN 0', { status: 0, data: Buffer.from('7f830008020100044c554e30', 'hex') }],
   ])('is not assumed if a port %s', async (_what, answer) => {
-    const kernel = { isSuspended: false, isReset: false };
-    const luns = startHost([a, b], async () => [1], kernel);
+    const { luns, kernel } = startNode([a, b], async () => [1]);
     await luns.guard('lun1');
     a.says = () => answer;
     await luns.reach('lun1');
     expect([luns.list, kernel]).toEqual([
       [{ scsiId: 'lun1', state: 'well' }],
-      { isSuspended: false, isReset: false },
+      { isSuspended: false, resets: [] },
     ]);
     await luns.release('lun1');
   });

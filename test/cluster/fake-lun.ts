@@ -2,6 +2,7 @@
 import type { LunPath, ScsiAnswer } from '../../cluster/reservations/index.ts';
 
 const nobody = '0'.repeat(16);
+const capacity = 16 << 20;
 const nothing = new Uint8Array();
 const actionNames = [
   'REGISTER',
@@ -25,10 +26,13 @@ export class FakeLun {
   readonly keys = new Map<string, string>();
   /** The service actions that it has received. */
   readonly asked: number[] = [];
+  blockSize = 4096;
   /** The highest number of registrations. */
   room = Number.POSITIVE_INFINITY;
   /** Whether it can keep registrations through a power loss. */
   hasAptpl = true;
+  /** Whether it has forgotten registrations that it had promised to keep. */
+  hasBrokenPromise = false;
   /** Whether the pool of its thin array is full. */
   isFull = false;
   /** Whether a write to an allocated block needs no space. */
@@ -39,7 +43,8 @@ export class FakeLun {
   #holder: string | undefined;
   #keeps = false;
   #generation = 0;
-  readonly #blocks = new Map<string, Uint8Array>();
+  /** The blocks that were written, by their numbers. */
+  readonly #blocks = new Map<number, Uint8Array>();
   /** How often the queued commands of each registration were aborted, and those of all. */
   readonly #aborts = new Map<string, number>();
   #restarts = 0;
@@ -72,13 +77,13 @@ export class FakeLun {
   /** Forgets all registrations, as after a failover to a controller without them. */
   forget(): void {
     this.#restarts += 1;
+    this.hasBrokenPromise ||= this.#keeps;
     this.keys.clear();
     this.#holder = undefined;
   }
 
   answer(path: string, block: Uint8Array, dataOut: Uint8Array = nothing): ScsiAnswer {
     const [operation = 0, second = 0] = block;
-    const place = (): string => block.subarray(2, 10).join();
     switch (operation) {
       case 0x12: {
         const { length } = this.designator;
@@ -88,6 +93,11 @@ export class FakeLun {
         };
       }
       case 0x5e:
+        if (second === 2)
+          return {
+            status: 0,
+            data: Buffer.from([0, 8, Number(this.hasAptpl), Number(this.#keeps), 0, 0, 0, 0]),
+          };
         return { status: 0, data: second === 0 ? this.#describeKeys() : this.#describeHolder() };
       case 0x5f: {
         const answer = this.#change(path, second & 31, Buffer.from(dataOut));
@@ -95,19 +105,37 @@ export class FakeLun {
         this.onChange?.(`${path}: ${actionNames[second & 31]}, status ${answer.status}, hosts ${keys}`);
         return answer;
       }
-      case 0x9e:
-        // 4096 blocks of 4096 bytes.
-        return { status: 0, data: Buffer.from(`${'0000000000000fff00001000'}${'00'.repeat(20)}`, 'hex') };
+      case 0x9e: {
+        const data = Buffer.alloc(32);
+        data.writeUInt32BE(capacity / this.blockSize - 1, 4);
+        data.writeUInt32BE(this.blockSize, 8);
+        return { status: 0, data };
+      }
       case 0x88:
-        return { status: 0, data: this.#blocks.get(place()) ?? new Uint8Array(4096) };
+        return { status: 0, data: this.#read(Buffer.from(block)) };
       case 0x8a:
-        if (!this.takesWrite(path)) return { status: 0x18, data: nothing };
-        if (this.isFull && !(this.overwritesInPlace && this.#blocks.has(place()))) return check(7, 0x27, 7);
-        this.#blocks.set(place(), dataOut);
-        return { status: 0, data: nothing };
+        return this.takesWrite(path)
+          ? this.#write(Buffer.from(block), dataOut)
+          : { status: 0x18, data: nothing };
       default:
         return check(5, 0x20);
     }
+  }
+
+  #read(command: Buffer): Uint8Array {
+    const [first, count] = [command.readUInt32BE(6), command.readUInt32BE(10)];
+    const data = Buffer.alloc(count * this.blockSize);
+    for (const [number, bytes] of this.#blocks)
+      if (number >= first && number < first + count) data.set(bytes, (number - first) * this.blockSize);
+    return data;
+  }
+
+  #write(command: Buffer, data: Uint8Array): ScsiAnswer {
+    const [first, { blockSize }] = [command.readUInt32BE(6), this];
+    if (this.isFull && !(this.overwritesInPlace && this.#blocks.has(first))) return check(7, 0x27, 7);
+    for (let at = 0; at < data.length; at += blockSize)
+      this.#blocks.set(first + at / blockSize, data.subarray(at, at + blockSize));
+    return { status: 0, data: nothing };
   }
 
   #change(path: string, action: number, parameters: Buffer): ScsiAnswer {

@@ -6,6 +6,7 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import { askCorosync } from '../../cluster/corosync.ts';
 import { configuredHosts } from '../../cluster/corosync-conf.ts';
+import { askHeard, expectVotes, setConsensus, stopWaiting } from '../../cluster/corosync-controls.ts';
 import { joinGroup } from '../../cluster/group/index.ts';
 import { guardedLuns } from '../../cluster/guard/guarded-luns.ts';
 import { parseInvitation } from '../../cluster/members/invitation.ts';
@@ -16,6 +17,7 @@ import type { ClusterFacts } from '../../cluster/monitor/contact.ts';
 import { Monitor } from '../../cluster/monitor/monitor.ts';
 import { reloadCorosync } from '../../cluster/set-up.ts';
 import { unblockCluster } from '../../cluster/unblock.ts';
+import { timesOf } from '../../cluster/witness/times.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
 import { corosyncConf, formTestConf } from './corosync-network.ts';
 
@@ -37,6 +39,11 @@ async function adopt(record: MembersRecord): Promise<void> {
 }
 
 const monitor = new Monitor({
+  ...{ setConsensus, stopWaiting, askHeard, expectVotes },
+  times: timesOf(1_000),
+  hasPowerFencing: false,
+  outlivesGap: () => true,
+  holdDlm: () => {},
   guarded: guardedLuns,
   joinGroup: () => joinGroup('test:monitors'),
   askCluster,

@@ -52,56 +52,55 @@ async function trustsItself(host: MonitorProcess): Promise<void> {
   });
 }
 
+/** Repeats the request, as dlm does. */
+async function fence(by: MonitorProcess, host: number): Promise<void> {
+  await vi.waitFor(
+    async () => expect(await by.ask({ call: 'fence', host })).not.toHaveProperty('name'),
+    60_000,
+  );
+}
+
 const every = { value: [true, true] };
 
 describe('hosts that share the LUNs of a real array, and a real corosync', () => {
-  test('of two that lose each other, one goes on with all LUNs, and the other is reset', async () => {
-    const { network, hosts } = await startHosts(2);
-    const [one, two] = hosts as [MonitorProcess, MonitorProcess];
-    expect(await one.ask('write 1')).toMatchObject(every);
-    expect(await two.ask('write 2')).toMatchObject(every);
-    // One that has left the cluster before decides nothing.
-    for (const host of hosts) await host.ask('gone 3');
-    await network.cut(2);
-    await Promise.all([network.settled([1]), network.settled([2])]);
-    // Neither must tell a guest any more that something is safe.
-    for (const host of hosts)
-      await vi.waitFor(
-        async () => expect(await host.ask('held')).toMatchObject({ value: ['lun1', 'lun2'] }),
-        60_000,
-      );
-    // As dlm does on both.
-    const [first, second] = await Promise.all([
-      one.ask({ call: 'fence', host: 2 }),
-      two.ask({ call: 'fence', host: 1 }),
-    ]);
-    const winners = [first, second].filter(({ name }) => name === undefined);
-    expect(winners).toHaveLength(1);
-    const [winner, loser] = first.name === undefined ? [one, two] : [two, one];
-    expect(await loser.end).toBe(9);
-    expect(await winner.ask('write 1')).toMatchObject(every);
-    expect(await winner.ask('write 2')).toMatchObject(every);
-    await vi.waitFor(async () => expect(await winner.ask('held')).toMatchObject({ value: [] }), 60_000);
-  });
-
-  test('of two that lose each other while the array forgets both, one goes on', async () => {
-    const { network, hosts, forget } = await startHosts(2);
-    await network.cut(2);
-    await Promise.all([network.settled([1]), network.settled([2])]);
-    expect(await forget()).toBe('forgotten');
-    const ends = hosts.map(async (host) => ({ host, code: await host.end }));
-    const { host: loser, code } = await Promise.race(ends);
-    expect(code).toBe(9);
-    const [winner] = hosts.filter((host) => host !== loser) as [MonitorProcess];
-    const number = hosts.indexOf(loser) + 1;
+  test('a gap in the network that is longer than the timeouts of corosync splits nobody', async () => {
+    const { network, hosts } = await startHosts(3);
+    const [one, , three] = hosts as [MonitorProcess, MonitorProcess, MonitorProcess];
+    const consensus = async () =>
+      (await network.exec(3, 'corosync-cmapctl', ['-g', 'totem.consensus'])).stdout;
+    await vi.waitFor(async () => expect(await consensus()).toContain('= 10350'), 60_000);
+    await network.cut(3);
+    const waits = async () => String((await one.ask({ call: 'waits' })).value);
     await vi.waitFor(
-      async () => expect(await winner.ask({ call: 'fence', host: number })).not.toHaveProperty('name'),
+      async () => expect(await waits()).toMatch(/silent for [5-9] s.* still write to the LUN/),
       60_000,
     );
-    expect(await winner.ask('write 1')).toMatchObject(every);
-    expect(await winner.ask('write 2')).toMatchObject(every);
-    await vi.waitFor(async () => expect(await winner.ask('held')).toMatchObject({ value: [] }), 60_000);
+    expect(await three.ask('held')).toMatchObject({ value: [] });
+    await network.heal(3);
+    await vi.waitFor(async () => expect(await waits()).toBe(''), 60_000);
+    for (const host of hosts) expect(await host.ask('write 1')).toMatchObject(every);
+    // A host without LUNs has the short timeouts again.
+    await three.ask('shut down');
+    await vi.waitFor(async () => expect(await consensus()).toBe(''), 60_000);
   });
+
+  test.for([
+    ['', false],
+    [' while the array forgets both', true],
+  ] as const)(
+    'of two that lose each other for long%s, the first goes on with all LUNs',
+    async ([, forgets]) => {
+      const { network, hosts, forget } = await startHosts(2);
+      const [one, two] = hosts as [MonitorProcess, MonitorProcess];
+      await network.cut(2);
+      if (forgets) expect(await forget()).toBe('forgotten');
+      expect(await two.end).toBe(9);
+      await fence(one, 2);
+      expect(await one.ask('write 1')).toMatchObject(every);
+      expect(await one.ask('write 2')).toMatchObject(every);
+      await vi.waitFor(async () => expect(await one.ask('held')).toMatchObject({ value: [] }), 60_000);
+    },
+  );
 
   test('a host that was fenced is reset, also when the array has forgotten that', async () => {
     const { network, hosts, forget } = await startHosts(2);
@@ -109,7 +108,7 @@ describe('hosts that share the LUNs of a real array, and a real corosync', () =>
     two.freeze();
     network.stop(2);
     await network.settled([1]);
-    expect(await one.ask({ call: 'fence', host: 2 })).not.toHaveProperty('name');
+    await fence(one, 2);
     one.freeze();
     network.stop(1);
     expect(await forget()).toBe('forgotten');
@@ -156,38 +155,37 @@ describe('hosts that share the LUNs of a real array, and a real corosync', () =>
       network.stop(3);
       expect(await forget()).toBe('forgotten');
       await network.settled([1, 2]);
-      const fence = () => two.ask({ call: 'fence', host: 3 });
-      expect(await fence()).toMatchObject({ message: expect.stringContaining('is not registered yet') });
+      expect(await two.ask({ call: 'fence', host: 3 })).toMatchObject({ name: 'NotFenced' });
       await one.ask('find it');
       expect(await one.ask('write 1')).toMatchObject(every);
-      await vi.waitFor(async () => expect(await fence()).not.toHaveProperty('name'), 60_000);
+      await fence(two, 3);
       expect(await one.ask('write 1')).toMatchObject(every);
     },
   );
 
-  test('a host writes on while the other one is shut down, and sees when it is not alone any more', async () => {
+  test('a host does not attach a LUN that a host outside of its cluster uses', async () => {
     const { network, hosts } = await startHosts(2);
     const [one, two] = hosts as [MonitorProcess, MonitorProcess];
-    for (const scsiId of ['lun1', 'lun2']) await two.ask({ call: 'release', scsiId });
+    await two.ask('shut down');
     await network.cut(2);
-    await Promise.all([network.settled([1]), network.settled([2])]);
-    await vi.waitFor(async () => expect(await one.ask('held')).toMatchObject({ value: [] }), 60_000);
+    await network.settled([2]);
+    await fence(two, 1);
+    expect(await two.ask({ call: 'guard', scsiId: 'lun1' })).toMatchObject({
+      message: expect.stringContaining('Node 1 uses the LUN lun1'),
+    });
     expect(await one.ask('write 1')).toMatchObject(every);
-    // The other one had only lost it, and takes the LUN for its own.
-    expect(await two.ask({ call: 'fence', host: 1 })).not.toHaveProperty('name');
-    const guarded = two.ask({ call: 'guard', scsiId: 'lun1' });
-    await vi.waitFor(async () => expect(await one.ask('held')).toMatchObject({ value: ['lun1'] }), 60_000);
-    expect(await guarded).not.toHaveProperty('name');
-    await vi.waitFor(() => expect(one.exitCode).toBe(9), 60_000);
+    expect(await two.ask('write 1')).toMatchObject({ value: [false, false] });
   });
 
   test('a host that shuts down stays registered only on a LUN that it still mounts', async () => {
-    const { network, hosts } = await startHosts(2);
+    const { hosts } = await startHosts(2);
     const [one, two] = hosts as [MonitorProcess, MonitorProcess];
     expect(await two.ask('shut down lun2')).toMatchObject({ value: [{ scsiId: 'lun2' }] });
-    await network.cut(2);
-    await network.settled([1]);
-    await vi.waitFor(async () => expect(await one.ask('held')).toMatchObject({ value: ['lun2'] }), 60_000);
+    await vi.waitFor(
+      async () => expect(await two.ask('write 1')).toMatchObject({ value: [false, false] }),
+      60_000,
+    );
+    expect(await two.ask('write 2')).toMatchObject(every);
     expect(await one.ask('write 1')).toMatchObject(every);
   });
 
@@ -212,7 +210,7 @@ describe('hosts that share the LUNs of a real array, and a real corosync', () =>
     three.freeze();
     network.stop(3);
     await network.settled([1, 2]);
-    expect(await one.ask({ call: 'fence', host: 3 })).toMatchObject({ value: expect.anything() });
+    await fence(one, 3);
     // Then it counts for the others, which dlm may have corosync end on it.
     await trustsItself(one);
     const write = three.ask('write 1');
@@ -229,32 +227,28 @@ describe('hosts that share the LUNs of a real array, and a real corosync', () =>
     const { network, hosts } = await startHosts(3);
     const numbers = hosts.map((_, index) => index + 1);
     for (const number of numbers) await network.cut(number);
-    await Promise.all(numbers.map((number) => network.settled([number])));
-    for (const host of hosts) await host.ask('undecided');
-    for (const number of numbers) await network.heal(number);
-    await network.settled(numbers);
-    const ends = hosts.map(async (host) => ({ host, code: await host.end }));
-    const first = await Promise.race(ends);
-    const second = await Promise.race(ends.filter((_, index) => hosts[index] !== first.host));
-    expect([first.code, second.code]).toEqual([9, 9]);
-    const [survivor] = hosts.filter((host) => host !== first.host && host !== second.host) as [
-      MonitorProcess,
-    ];
+    const [survivor, ...others] = hosts as [MonitorProcess, ...MonitorProcess[]];
+    expect(await Promise.all(others.map(({ end }) => end))).toEqual([9, 9]);
+    await vi.waitFor(
+      async () =>
+        expect((await network.exec(1, 'corosync-quorumtool', ['-s'])).stdout).toMatch(/Quorate: +Yes/),
+      60_000,
+    );
     expect(await survivor.ask('write 1')).toMatchObject(every);
   });
 
-  test('a host does not trust itself after it was cut off, and is reset when its locks are gone', async () => {
+  test('a host does not trust itself after it was cut off, and one is reset when its locks are gone', async () => {
     const { network, hosts } = await startHosts(3);
     const [one, , three] = hosts as [MonitorProcess, MonitorProcess, MonitorProcess];
+    await three.ask('shut down');
     await network.cut(3);
-    await network.settled([1, 2]);
     await network.settled([3]);
     await network.heal(3);
     await network.settled([1, 2, 3]);
     expect(await three.ask({ call: 'doubt' })).toMatchObject({ value: true });
     await trustsItself(one);
-    await three.ask('lose dlm');
-    expect(await three.end).toBe(9);
+    await one.ask('lose dlm');
+    expect(await one.end).toBe(9);
   });
 
   test('a host that has lost the storage is reset, unless nobody has it any more', long, async () => {

@@ -1,14 +1,17 @@
 /**
  * A host's monitor, with the real corosync and the real target, and without a kernel: `monitored-host.ts PORTAL PORT HOSTS [UUID]`. Its paths are
- * sessions of its own, and a reset ends the process with code 9. Each line of its input is a request, `write N`, `held`, `shut down [MOUNTED LUN]`, `gone HOST`, `undecided`, `lose dlm`, `lose all paths`, `lose a path` or `find it`; each is
+ * sessions of its own, and a reset ends the process with code 9. Each line of its input is a request, `write N`, `held`, `shut down [MOUNTED LUN]`, `gone HOST`, `lose dlm`, `lose all paths`, `lose a path` or `find it`; each is
  * answered by a line of JSON.
  */
 import { createInterface } from 'node:readline';
+import { askCorosync } from '../../cluster/corosync.ts';
+import { askHeard, expectVotes, setConsensus, stopWaiting } from '../../cluster/corosync-controls.ts';
 import { joinGroup } from '../../cluster/group/index.ts';
 import { guardedLuns } from '../../cluster/guard/guarded-luns.ts';
 import type { Request } from '../../cluster/guard/requests.ts';
 import { Monitor } from '../../cluster/monitor/monitor.ts';
 import { leaveAtShutdown } from '../../cluster/monitor/shutdown.ts';
+import { timesOf } from '../../cluster/witness/times.ts';
 import { addFakeHa } from '../ha/fake-ha-host.ts';
 import { SessionPath } from './lun-hosts.ts';
 
@@ -24,47 +27,35 @@ const paths = new Map<string, readonly SessionPath[]>(
 );
 /** The LUNs to which writes wait. */
 const held = new Set<string>();
-let nodeId = 0;
-const everybody = Array.from({ length: Number(hosts) }, (_, index) => ({
-  nodeId: index + 1,
-  name: `host${index + 1}`,
-  online: true,
-  links: [],
-}));
 /** The hosts that have left the cluster in good order. */
 let gone: readonly number[] = [];
-/** What dlm would say after all hosts have lost each other. */
-let isUndecided = false;
 /** Whether its dlm_controld would be gone. */
 let hasLeftoverLocks = false;
 const monitor = new Monitor({
   guarded: guardedLuns,
-  async joinGroup() {
-    const group = await joinGroup('test:monitors');
-    nodeId = group.self.nodeId;
-    return group;
+  ...{ setConsensus, stopWaiting, askHeard, expectVotes },
+  times: { ...timesOf(1_000), gap: 12_000, watchdog: 1_000 },
+  hasPowerFencing: false,
+  outlivesGap: () => true,
+  holdDlm: () => {},
+  joinGroup: () => joinGroup('test:monitors'),
+  async askCluster() {
+    const corosync = await askCorosync();
+    if (corosync === undefined) throw new Error('corosync does not run');
+    return { ...corosync, name: corosync.clusterName, hosts: corosync.expectedVotes, gone };
   },
-  askCluster: async () => ({
-    name: 'test',
-    nodeId,
-    hosts: Number(hosts),
-    twoNode: hosts === '2',
-    quorate: true,
-    members: everybody,
-    gone,
-  }),
   // Its hosts stay the same.
   readRecord: () => undefined,
   adopt: async () => {},
   reload: async () => {},
-  configuredHosts: () => [],
+  configuredHosts: () => Array.from({ length: Number(hosts) }, (_, index) => index + 1),
   pathsTo: (scsiId) => paths.get(scsiId) ?? [],
   suspendWrites: async (scsiId) => void held.add(scsiId),
   resumeWrites: async (scsiId) => void held.delete(scsiId),
   storageTimeout: 5_000,
   leavePaths: async () => {},
   tellFenced: () => {},
-  isUndecided: async () => isUndecided,
+  isUndecided: async () => false,
   hasLeftoverLocks: async () => hasLeftoverLocks,
   reset: () => process.exit(9),
 });
@@ -72,7 +63,7 @@ const { signal } = new AbortController();
 const ha = uuid ? await addFakeHa(monitor, uuid, signal) : undefined;
 void monitor.followCluster(signal);
 void monitor.luns.watch(signal);
-void monitor.stalemate.watch(signal);
+void monitor.followQuorum(signal);
 
 async function answer(line: string): Promise<unknown> {
   const [, lun] = /^write (\d)$/.exec(line) ?? [];
@@ -82,10 +73,6 @@ async function answer(line: string): Promise<unknown> {
   const [, leaver] = /^gone (\d+)$/.exec(line) ?? [];
   if (leaver !== undefined) {
     gone = [Number(leaver)];
-    return undefined;
-  }
-  if (line === 'undecided') {
-    isUndecided = true;
     return undefined;
   }
   if (line === 'lose dlm') {
@@ -108,6 +95,7 @@ async function answer(line: string): Promise<unknown> {
   }
   const request = JSON.parse(line) as Request;
   if (request.call === 'doubt') return await monitor.mayHaveBeenLost();
+  if (request.call === 'waits') return monitor.waits;
   if (request.call === 'ha') return ha?.summary;
   if (request.call === 'confirm-off') await ha?.confirmOff();
   if (request.call === 'guard') await monitor.luns.guard(request.scsiId);

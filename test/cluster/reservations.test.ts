@@ -1,20 +1,16 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import {
-  fenceOnLun,
-  forgetFence,
   type LunPath,
   leaveLun,
   preempt,
   readRegistrations,
   register,
   reserve,
-  returnToLun,
   unregister,
 } from '../../cluster/reservations/index.ts';
 import { startTgtd, type Tgtd } from '../../native/test/tgtd.ts';
-import { PluginError } from '../../src/smapi/errors.ts';
 import { long } from '../support/long.ts';
-import { forgetHosts, SessionPath, sharedTarget } from './lun-hosts.ts';
+import { SessionPath, sharedTarget } from './lun-hosts.ts';
 
 const [keyA, keyB] = ['6732aaaaaaaa0001', '6732aaaaaaaa0002'];
 let open: AsyncDisposableStack;
@@ -122,51 +118,5 @@ describe('a LUN with reservations, of a real tgtd', () => {
   test('lets exactly one of two hosts win that fence each other', () => fenceEachOther(20));
   test('lets exactly one of two hosts win that fence each other a thousand times', long, () =>
     fenceEachOther(1000),
-  );
-
-  async function fenceWhileForgotten(rounds: number): Promise<void> {
-    const [a, b, array] = [await connect('a'), await connect('b'), await connect('nobody')];
-    const hosts = { a: { key: keyA, place: 0 }, b: { key: keyB, place: 1 } } as const;
-    /** What a host does that has lost the other one, until it is fenced or has fenced that. */
-    const goesOn = async (path: SessionPath, name: 'a' | 'b'): Promise<boolean> => {
-      const [own, rival] = name === 'a' ? [hosts.a, hosts.b] : [hosts.b, hosts.a];
-      for (;;) {
-        const found = await readRegistrations([path], own.key);
-        if (found.own === 0) {
-          if (found.reservation !== undefined || found.others.length > 0) return false;
-          if ((await returnToLun([path], own, true)) === undefined) return false;
-        }
-        try {
-          await fenceOnLun([path], own, rival);
-          return true;
-        } catch (error) {
-          // As its monitor does, it looks again.
-          if (!(error instanceof PluginError)) throw error;
-        }
-      }
-    };
-    const ends = { a: 0, b: 0 };
-    for (let round = 0; round < rounds; round += 1) {
-      for (const [path, { key }] of [[a, hosts.a] as const, [b, hosts.b] as const]) {
-        await register([path], key);
-        await reserve([path], key);
-      }
-      for (const { key, place } of Object.values(hosts)) await forgetFence([a], key, place);
-      const forgetting = async (): Promise<void> => {
-        // At another moment each time.
-        for (let turn = 0; turn < round % 20; turn += 1) await readRegistrations([array], keyA);
-        await forgetHosts(array);
-      };
-      const [aGoesOn, bGoesOn] = await Promise.all([goesOn(a, 'a'), goesOn(b, 'b'), forgetting()]);
-      expect([aGoesOn, bGoesOn].filter(Boolean), `in round ${round}`).toHaveLength(1);
-      ends[aGoesOn ? 'a' : 'b'] += 1;
-    }
-    if (rounds >= 1000) expect(Math.min(ends.a, ends.b)).toBeGreaterThan(0);
-  }
-
-  test('lets at most one of two hosts go on when it forgets both while they fence each other', () =>
-    fenceWhileForgotten(20));
-  test('lets at most one of two hosts go on when it forgets both, a thousand times', long, () =>
-    fenceWhileForgotten(1000),
   );
 });

@@ -1,21 +1,30 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
+import { long } from '../support/long.ts';
 import { runProcess } from '../support/xapi.ts';
 import { rules } from './simulation/rules.ts';
 
 async function simulate(...words: readonly string[]): Promise<string> {
   const program = join(import.meta.dirname, 'simulation/main.ts');
-  return (await runProcess(process.execPath, [program, '--seed', '1', '--pools', '60', ...words], '')).stdout;
+  return (await runProcess(process.execPath, [program, ...words], '')).stdout;
 }
 
-it('60 simulated pools survive random faults', async () => {
-  expect(await simulate()).toBe('60 pools, 0 failed\n');
+it('30 simulated pools survive random faults', async () => {
+  expect(await simulate('--pools', '30')).toBe('30 pools, 0 failed\n');
 });
 
-it('the simulation fails if fenced hosts keep their registrations', async () => {
-  expect(await simulate('--without', 'remove the registrations of a lost host')).toContain(
-    'after its journal was replayed',
+it('simulated pools of 2 and 4 hosts survive the events of ordinary days', async () => {
+  expect(await simulate('--cases', '--hosts', '2,4')).toBe('38 pools, 0 failed\n');
+});
+
+it.for(['3', '5', '16'])('so do pools of %s hosts', long, async (hosts) => {
+  expect(await simulate('--cases', '--hosts', hosts)).toBe('21 pools, 0 failed\n');
+});
+
+it('the simulation fails with the monitor of a version that has no heartbeats', async () => {
+  expect(await simulate('--cases', '--hosts', '3', '--released', 'cluster switch')).toContain(
+    'hosts were reset',
   );
 });
 

@@ -54,9 +54,8 @@ describe.concurrent('lost hosts', () => {
     const [one, two, three] = pool.hosts;
     await pool.enable();
     await pool.network.cut(1);
-    await pool.network.settled([2, 3]);
-    await eventually(async () => expect(await one.hostsWith('statefile_access')).toEqual([]));
     expect(await two.call('ha_propose_master')).toBe('FALSE');
+    await pool.network.settled([2, 3]);
     await eventually(async () =>
       expect((await two.monitor.ask({ call: 'fence', host: 1 })).name).toBeUndefined(),
     );

@@ -1,4 +1,5 @@
 /** Simulated time. It jumps to the next timer as soon as all promises are settled. */
+import { AsyncLocalStorage } from 'node:async_hooks';
 import { syncBuiltinESMExports } from 'node:module';
 import timers from 'node:timers/promises';
 
@@ -7,6 +8,18 @@ interface Timer {
   readonly order: number;
   fire: (() => void) | undefined;
 }
+
+/** A process of a simulated host. */
+export interface Process {
+  readonly name: string;
+  /** Milliseconds by which its time of day is wrong. */
+  readonly clockError: number;
+  /** Calls a function now, after a freeze, or never if the process has ended. */
+  whenRunning(work: () => void): void;
+}
+
+/** The process whose code runs now. Its timers stop with it. */
+export const processes = new AsyncLocalStorage<Process>();
 
 export class Clock {
   /** Milliseconds since the start. */
@@ -63,8 +76,19 @@ export class Clock {
 /** Replaces the time of this process. Modules that are loaded afterwards use the clock. */
 export function liveBy(clock: Clock): void {
   performance.now = () => clock.now;
-  Date.now = () => Date.UTC(2026, 0) + clock.now + clock.step;
-  const set = (fire: () => void, milliseconds = 0) => clock.after(milliseconds, fire);
+  Date.now = () => Date.UTC(2026, 0) + clock.now + clock.step + (processes.getStore()?.clockError ?? 0);
+  const set = (fire: () => void, milliseconds = 0): (() => void) => {
+    const owner = processes.getStore();
+    if (owner === undefined) return clock.after(milliseconds, fire);
+    let isCancelled = false;
+    const cancel = clock.after(milliseconds, () =>
+      owner.whenRunning(() => isCancelled || processes.run(owner, fire)),
+    );
+    return () => {
+      isCancelled = true;
+      cancel();
+    };
+  };
   globalThis.setTimeout = set as unknown as typeof setTimeout;
   globalThis.clearTimeout = ((cancel?: () => void) => cancel?.()) as unknown as typeof clearTimeout;
   const sleep = (milliseconds = 0, value?: unknown, { signal }: { signal?: AbortSignal } = {}) =>
@@ -74,10 +98,10 @@ export function liveBy(clock: Clock): void {
         cancel();
         reject(signal?.reason as Error);
       };
-      const cancel = clock.after(milliseconds, () => {
+      const cancel = set(() => {
         signal?.removeEventListener('abort', abort);
         resolve(value);
-      });
+      }, milliseconds);
       signal?.addEventListener('abort', abort);
       return undefined;
     });

@@ -1,177 +1,266 @@
-/** A fake corosync for several hosts: membership, and messages that all members receive in the same order. */
+/**
+ * A fake corosync for several hosts, with the times and rules of corosync 3.1.7 (totemsrp.c): membership, and messages that all members
+ * receive in the same order.
+ */
 import { EventQueue } from '../../../cluster/group/event-queue.ts';
 import type { Group, GroupEvent, GroupMember } from '../../../cluster/group/index.ts';
 import { PluginError } from '../../../src/smapi/errors.ts';
 import type { Clock } from './clock.ts';
+import { Votequorum } from './votequorum.ts';
 
-/** Milliseconds until a host counts as lost. */
-export const tokenTimeout = 1_500;
+/** Milliseconds: `token` of corosync.conf, and what corosync adds for each host beyond two. */
+export const token = 10_000;
+const tokenCoefficient = 650;
+/** knet gives up a link after half of the token's timeout, and then needs two answers to its pings. */
+const [linkTimeout, linkStart] = [token / 2, 4_000];
+const tick = 250;
 
-interface Node {
+/** One run of corosync on a host. */
+export interface Node {
   readonly id: number;
+  /** False after its end. */
   isUp: boolean;
   isFrozen: boolean;
-  /** `wait_for_all`: a host has no quorum until it has seen all hosts, or a host that has. */
-  waitsForAll: boolean;
-  /** Hosts with the same number can communicate. */
-  side: number;
-  /** The membership that this host knows, and its number. */
-  ring: number;
-  seen: readonly number[];
-  /** The members that were left after the last change, before new ones joined. */
-  kept: readonly number[];
+  /** The members that this node knows. The members of one ring share this object. */
+  ring: readonly Node[];
+  consensus: number | undefined;
+  /** Since when it has not seen the token. */
+  silentSince: number | undefined;
+  /** When it stops waiting for silent hosts. Set while it gathers a new ring. */
+  gatherEnd: number | undefined;
+  /** Until when it delivers its own messages without the others, because it had the token when it froze. */
+  echoEnd: number;
   monitor: EventQueue<GroupEvent> | undefined;
+}
+
+/** A new ring, from the view of one member. A member that was in another ring meanwhile is both lost and joined. */
+export interface Change {
+  readonly node: Node;
+  readonly lost: readonly Node[];
+  readonly joined: readonly Node[];
+}
+
+interface Message {
+  readonly from: Node;
+  readonly at: number;
+  readonly deliver: (to: Node) => void;
 }
 
 export class Corosync {
   /** Milliseconds until a message arrives. */
   latency = 2;
-  /** When the last message arrives. Later ones cannot overtake it. */
-  #lastArrival = 0;
+  readonly votes: Votequorum;
   readonly #clock: Clock;
-  readonly #nodes: readonly Node[];
-  #rings = 0;
-  /** Called after each change of membership. */
-  readonly #onChange: () => void;
+  readonly #token: number;
+  readonly #nodes = new Map<number, Node>();
+  /** Hosts with the same number can communicate. */
+  readonly #sides = new Map<number, { readonly side: number; readonly since: number }>();
+  #messages: Message[] = [];
+  #isTicking = false;
+  readonly #onChange: (changes: readonly Change[]) => void;
 
-  constructor(clock: Clock, count: number, onChange: () => void) {
+  constructor(clock: Clock, count: number, onChange: (changes: readonly Change[]) => void) {
     this.#clock = clock;
+    this.#token = token + tokenCoefficient * Math.max(count - 2, 0);
     this.#onChange = onChange;
-    this.#nodes = Array.from({ length: count }, (_, index) => ({
-      id: index + 1,
-      isUp: false,
-      isFrozen: false,
-      waitsForAll: true,
-      side: 0,
-      ring: 0,
-      seen: [],
-      kept: [],
-      monitor: undefined,
-    }));
+    this.votes = new Votequorum(count);
+  }
+
+  /** Undefined if corosync does not run on that host. */
+  nodeOf(id: number): Node | undefined {
+    return this.#nodes.get(id);
   }
 
   /** The members that a host knows; none if its corosync does not run. */
   seenBy(id: number): readonly number[] {
-    const node = this.#node(id);
-    return node.isUp ? node.seen : [];
+    return this.nodeOf(id)?.ring.map((node) => node.id) ?? [];
   }
 
-  keptBy(id: number): readonly number[] {
-    return this.#node(id).kept;
+  /** The hosts that answer the pings of a host. */
+  heardBy(id: number): readonly number[] {
+    return this.#awake.filter((node) => this.sideOf(node.id) === this.sideOf(id)).map((node) => node.id);
   }
 
-  waitsForAll(id: number): boolean {
-    return this.#node(id).waitsForAll;
+  sideOf(id: number): number {
+    return this.#sides.get(id)?.side ?? 0;
+  }
+
+  /** Whether the token passes through a node's ring. */
+  isRunning(node: Node): boolean {
+    const side = this.sideOf(node.id);
+    return node.ring.every(
+      (each) =>
+        each.isUp &&
+        !each.isFrozen &&
+        each.ring === node.ring &&
+        each.gatherEnd === undefined &&
+        this.sideOf(each.id) === side,
+    );
   }
 
   start(id: number): void {
-    Object.assign(this.#node(id), { isUp: true, isFrozen: false, waitsForAll: true, seen: [], ring: 0 });
-    this.#formSoon(200);
+    const unset = { consensus: undefined, silentSince: undefined, gatherEnd: undefined, monitor: undefined };
+    const node: Node = { id, isUp: true, isFrozen: false, ring: [], echoEnd: 0, ...unset };
+    this.#nodes.set(id, node);
+    this.#form([node]);
+    this.#wake();
   }
 
-  end(id: number): void {
-    const node = this.#node(id);
+  /** @param isClean whether it tells the others, which then do not wait for it. */
+  end(id: number, { isClean = false } = {}): void {
+    const node = this.nodeOf(id);
+    if (node === undefined) return;
+    const others = isClean && this.isRunning(node) ? node.ring.filter((each) => each !== node) : [];
     node.monitor?.end(gone());
-    Object.assign(node, { isUp: false, isFrozen: false, monitor: undefined });
-    this.#formSoon(tokenTimeout);
+    Object.assign(node, { isUp: false, monitor: undefined });
+    this.#nodes.delete(id);
+    if (others.length > 0) this.#form(others);
+    this.#wake();
   }
 
-  freeze(id: number, isFrozen: boolean): void {
-    this.#node(id).isFrozen = isFrozen;
-    this.#formSoon(tokenTimeout);
+  freeze(id: number, isFrozen: boolean, { hasToken = false } = {}): void {
+    const node = this.nodeOf(id);
+    if (node === undefined) return;
+    node.isFrozen = isFrozen;
+    if (hasToken) node.echoEnd = this.#clock.now + tick / 2;
+    this.#wake();
   }
 
   /** Moves a host to another side of a split network. */
   move(id: number, side: number): void {
-    this.#node(id).side = side;
-    this.#formSoon(tokenTimeout);
+    const { now } = this.#clock;
+    const before = this.#sides.get(id);
+    const apply = (): void => {
+      if (this.#sides.get(id) !== before) return;
+      this.#sides.set(id, { side, since: now });
+      this.#wake();
+    };
+    if (side === 0 && now - (before?.since ?? now) > linkTimeout) this.#clock.after(linkStart, apply);
+    else apply();
+  }
+
+  /** `runtime.force_gather`: acts as the next timeout. */
+  forceGather(node: Node): void {
+    node.gatherEnd = node.gatherEnd === undefined ? this.#gatherEnd(node) : this.#clock.now;
+    this.#wake();
   }
 
   join(id: number): Group {
-    const node = this.#node(id);
-    if (!node.isUp || node.seen.length === 0) throw gone();
+    const node = this.nodeOf(id);
     // A join is a message, so it waits while corosync misses a member.
-    if (this.#hearing(node).length < node.seen.length) throw gone();
+    if (node === undefined || !this.isRunning(node)) throw gone();
     const events = new EventQueue<GroupEvent>();
     node.monitor = events;
     const self = memberOf(node);
-    for (const other of this.#hearing(node)) {
+    for (const other of node.ring) {
       const joined = other === node ? [self] : [];
-      other.monitor?.push({ kind: 'members', members: this.#members(other), joined, gone: [] });
+      other.monitor?.push({ kind: 'members', members: monitorsOf(node.ring), joined, gone: [] });
     }
-    events.push({ kind: 'hosts', hosts: node.seen });
+    events.push({ kind: 'hosts', hosts: this.seenBy(id) });
     return {
       self,
       events,
       send: async (text) => {
         if (!node.isUp || node.monitor !== events) throw gone();
-        this.#lastArrival = Math.max(this.#lastArrival, this.#clock.now + this.latency);
-        this.#clock.after(this.#lastArrival - this.#clock.now, () => {
-          // A host that was frozen still has the old membership, and receives only its own messages.
-          for (const other of this.#hearing(node)) other.monitor?.push({ kind: 'message', from: self, text });
-        });
+        this.#send(node, (to) => to.monitor?.push({ kind: 'message', from: self, text }));
       },
-      [Symbol.asyncDispose]: async () => {
-        if (node.monitor !== events) return;
-        node.monitor = undefined;
-        for (const other of this.#hearing(node)) {
-          const left = [{ ...self, how: 'ended' as const }];
-          other.monitor?.push({ kind: 'members', members: this.#members(other), joined: [], gone: left });
-        }
-      },
+      [Symbol.asyncDispose]: async () => this.leave(node, events),
     };
   }
 
-  #formSoon(milliseconds: number): void {
-    this.#clock.after(milliseconds, () => this.#form());
+  /** Ends the connection of a monitor. */
+  leave(node: Node, events = node.monitor): void {
+    if (events === undefined || node.monitor !== events) return;
+    node.monitor = undefined;
+    const left = [{ ...memberOf(node), how: 'ended' as const }];
+    for (const other of node.ring.filter(({ ring }) => ring === node.ring))
+      other.monitor?.push({ kind: 'members', members: monitorsOf(node.ring), joined: [], gone: left });
   }
 
-  /** Forms new memberships. */
-  #form(): void {
-    const awake = this.#nodes.filter(({ isUp, isFrozen }) => isUp && !isFrozen);
-    for (const side of new Set(awake.map((node) => node.side))) {
-      const nodes = awake.filter((node) => node.side === side);
-      const ids = nodes.map(({ id }) => id);
-      const isSame = nodes.every(
-        (node) => node.ring === nodes[0]?.ring && node.ring > 0 && String(node.seen) === String(ids),
-      );
-      if (isSame) continue;
-      this.#rings += 1;
-      const before = new Map(nodes.map((node) => [node, { ring: node.ring, seen: node.seen }]));
-      const waitsForAll = nodes.length < this.#nodes.length && nodes.every((node) => node.waitsForAll);
-      for (const node of nodes) Object.assign(node, { ring: this.#rings, seen: ids, waitsForAll });
-      for (const node of nodes) {
-        const { ring, seen } = before.get(node) ?? { ring: 0, seen: [] };
-        const stayed = nodes.filter((each) => before.get(each)?.ring === ring).map(({ id }) => id);
-        const lost = seen.filter((id) => id !== node.id && !stayed.includes(id));
-        node.kept = lost.length > 0 ? stayed : ids;
+  get #awake(): readonly Node[] {
+    return [...this.#nodes.values()].filter(({ isFrozen }) => !isFrozen).sort((a, b) => a.id - b.id);
+  }
+
+  #send(from: Node, deliver: (to: Node) => void): void {
+    // Later messages cannot overtake earlier ones.
+    const at = Math.max(this.#messages.at(-1)?.at ?? 0, this.#clock.now + this.latency);
+    this.#messages.push({ from, at, deliver });
+    this.#clock.after(at - this.#clock.now, () => this.#deliver());
+  }
+
+  #deliver(): void {
+    const { now } = this.#clock;
+    this.#messages = this.#messages.filter(({ from, at, deliver }) => {
+      if (!from.isUp) return false;
+      if (at > now) return true;
+      const receivers = this.isRunning(from) ? from.ring : now < from.echoEnd ? [from] : [];
+      for (const to of receivers) deliver(to);
+      return receivers.length === 0;
+    });
+  }
+
+  #wake(): void {
+    if (this.#isTicking) return;
+    this.#isTicking = true;
+    this.#clock.after(tick, () => {
+      this.#isTicking = false;
+      const sides = Map.groupBy(this.#awake, ({ id }) => this.sideOf(id));
+      const areSettled = [...sides.values()].map((nodes) => this.#step(nodes));
+      this.#deliver();
+      if (areSettled.includes(false)) this.#wake();
+    });
+  }
+
+  /** Advances the hosts that hear each other. Answers whether their ring runs. */
+  #step(nodes: readonly Node[]): boolean {
+    const { now } = this.#clock;
+    const isOneRing = nodes.every(({ ring }) => ring === nodes[0]?.ring);
+    const isSettled = isOneRing && nodes.every((node) => this.isRunning(node));
+    for (const node of nodes) node.silentSince = isSettled ? undefined : (node.silentSince ?? now - tick);
+    if (isSettled) return true;
+    const hasTimedOut = ({ gatherEnd, silentSince = now }: Node): boolean =>
+      gatherEnd !== undefined || now - silentSince >= this.#token;
+    if (isOneRing && !nodes.some(hasTimedOut)) return false;
+    for (const node of nodes) node.gatherEnd ??= this.#gatherEnd(node);
+    const hasAll = nodes.every(({ ring }) => ring.every(({ id }) => nodes.some((node) => node.id === id)));
+    // One host that gives up on the silent ones tells all others.
+    if (hasAll || nodes.some(({ gatherEnd = now }) => gatherEnd <= now)) this.#form(nodes);
+    return false;
+  }
+
+  #gatherEnd({ consensus }: Node): number {
+    return this.#clock.now + (consensus ?? 1.2 * this.#token);
+  }
+
+  #form(nodes: readonly Node[]): void {
+    const changes = nodes.map((node): Change => {
+      const stayed = nodes.filter((each) => each.ring === node.ring);
+      return {
+        node,
+        lost: node.ring.filter((each) => !stayed.includes(each)),
+        joined: nodes.filter((each) => !stayed.includes(each)),
+      };
+    });
+    for (const node of nodes)
+      Object.assign(node, { ring: nodes, silentSince: undefined, gatherEnd: undefined });
+    this.votes.count(nodes);
+    for (const { node, lost, joined } of changes) {
+      if (lost.length + joined.length > 0) {
         node.monitor?.push({
           kind: 'members',
-          members: this.#members(node),
-          joined: nodes.filter(({ id }) => !stayed.includes(id)).map(memberOf),
-          gone: lost.map((id) => ({ nodeId: id, pid: id, how: 'lost' as const })),
+          members: monitorsOf(nodes),
+          joined: monitorsOf(joined),
+          gone: lost.map((each) => ({ ...memberOf(each), how: 'lost' as const })),
         });
-        node.monitor?.push({ kind: 'hosts', hosts: ids });
       }
+      node.monitor?.push({ kind: 'hosts', hosts: nodes.map(({ id }) => id) });
     }
-    this.#onChange();
+    this.#onChange(changes);
   }
+}
 
-  #hearing(node: Node): readonly Node[] {
-    return this.#nodes.filter((other) => other.isUp && other.ring === node.ring && other.side === node.side);
-  }
-
-  #members(node: Node): readonly GroupMember[] {
-    return this.#hearing(node)
-      .filter(({ monitor }) => monitor !== undefined)
-      .map(memberOf);
-  }
-
-  #node(id: number): Node {
-    const node = this.#nodes[id - 1];
-    if (node === undefined) throw new Error(`there is no host ${id}`);
-    return node;
-  }
+function monitorsOf(nodes: readonly Node[]): readonly GroupMember[] {
+  return nodes.filter(({ monitor }) => monitor !== undefined).map(memberOf);
 }
 
 function memberOf({ id }: Node): GroupMember {

@@ -1,18 +1,18 @@
 /** Random faults of a simulated pool. */
 import { FakeLun } from '../fake-lun.ts';
-import { tokenTimeout } from './corosync.ts';
-import { storageTimeout } from './host.ts';
+import { token } from './corosync.ts';
+import { bootTime, type SimulatedHost } from './host.ts';
+import { storageTimeout } from './kernel.ts';
 import type { Pool } from './pool.ts';
-import type { SimulatedPath } from './storage.ts';
 
 /** Seconds in which faults begin. */
 const period = 60;
 /** Upper limits for the seconds that a fault lasts. */
-const durations = [15, 15, 15, 15, 15, 100, 100, 300];
+const durations = [15, 15, 40, 40, 100, 100, 200, 300];
 /** Milliseconds; long enough for high availability to call a host dead. */
 const longOutage = 90_000;
 /** Milliseconds until a lost host is fenced, and until the monitors have checked each LUN. */
-const fenceTime = 5_000;
+const fenceTime = 30_000;
 const checkTime = 4_000;
 /** Milliseconds; the login timeout of open-iscsi. */
 const reconnectTime = 15_000;
@@ -33,12 +33,12 @@ type Happening = (pool: Pool, event: Event) => (() => void) | undefined;
 const kinds = {
   'a host freezes': freeze,
   'a host freezes, and its registration reaches the LUN after its fence': (pool, event) => {
-    const [host, { id, lun }] = [hostOf(pool, event), lunOf(pool, event)];
+    const [host, { id, lun, replayed }] = [hostOf(pool, event), lunOf(pool, event)];
     const [life, registration = ''] = [host.life, host.paths.get(id)?.[0]?.registration];
     const end = freeze(pool, event);
     if (end === undefined || event.lasts * 1000 <= fenceTime + checkTime) return end;
     pool.clock.after(fenceTime, () => {
-      if (!pool.isFenced(life) || pool.events > 1) return;
+      if (!replayed.has(life) || pool.events > 1) return;
       lun.keys.set(registration, pool.keyOf(host.id));
       pool.clock.after(checkTime, () => {
         if (lun.keys.delete(registration) && pool.events === 1)
@@ -47,16 +47,14 @@ const kinds = {
     });
     return end;
   },
-  'a host loses power': (pool, event) => {
-    const host = hostOf(pool, event);
-    host.hasPower = false;
-    host.end();
-    return undefined;
-  },
-  'a host loses power for long': (pool, event) => {
-    const host = hostOf(pool, event);
-    host.hasPower = false;
-    host.end(longOutage);
+  'a host loses power': (pool, event) => void hostOf(pool, event).end(),
+  'a host loses power for long': (pool, event) =>
+    void hostOf(pool, event).end(longOutage + event.lasts * 1000),
+  'a host shuts down for a while': (pool, event) =>
+    void hostOf(pool, event).shutDown(bootTime + event.lasts * 1000),
+  'all hosts lose power, and return at different times': ({ hosts, luns, random }, event) => {
+    for (const host of hosts) host.end(bootTime + random.below(event.lasts * 1000));
+    if (event.path === 0) for (const { lun } of luns) lun.losePower();
     return undefined;
   },
   'a host loses the network and the storage': isolate,
@@ -77,27 +75,21 @@ const kinds = {
   'a host loses the network': cutNetwork,
   'a host loses the network, and LUNs forget their registrations when that is noticed': (pool, event) => {
     const forget = (): void => {
-      pool.forget();
-      for (const { lun } of event.path === 0 ? pool.luns : [lunOf(pool, event)]) lun.forget();
+      for (const { lun } of event.path === 0 ? pool.luns : [lunOf(pool, event)]) lun.losePower();
     };
-    return endAll([cutNetwork(pool, event), pool.clock.after(tokenTimeout + event.host * 20, forget)]);
+    return endAll([
+      cutNetwork(pool, event),
+      pool.clock.after(Math.min(event.lasts * 1000, 12 * token + event.host * 100), forget),
+    ]);
   },
-  'all hosts lose the network': (pool) => {
-    for (const host of pool.hosts) {
-      host.mayLose = true;
-      pool.corosync.move(host.id, host.id);
-    }
-    return () => {
-      for (const { id } of pool.hosts) pool.corosync.move(id, 0);
-    };
-  },
+  'all hosts lose the network': (pool) => split(pool, ({ id }) => id),
+  'the hosts split into two groups': (pool, event) => split(pool, ({ id }) => (event.host >> (id - 1)) & 1),
+  'the switch of both networks restarts': (pool, event): (() => void) =>
+    endAll(pool.hosts.map((_, host) => isolate(pool, { ...event, host }))),
   'a path fails during a write': cutPath,
   'a host dies with a controller, and a path of another host returns late': (pool, event) => {
-    const host = hostOf(pool, event);
-    host.hasPower = false;
-    host.end();
+    hostOf(pool, event).end();
     const end = cutPath(pool, { ...event, host: event.host + 1 });
-    pool.forget();
     for (const { lun } of pool.luns) lun.forget();
     return end;
   },
@@ -105,7 +97,6 @@ const kinds = {
     const path = hostOf(pool, event).paths.get(lunOf(pool, event).id)?.[event.path % 2];
     if (path === undefined || path.state !== 'well') return undefined;
     path.state = 'none';
-    noteLostPath(pool);
     return () => {
       path.state = 'well';
     };
@@ -116,8 +107,7 @@ const kinds = {
       host.paths.get(id)?.filter((_, index) => index === event.path || event.lasts % 3 === 0) ?? [];
     foreign.onChange = () => pool.events === 1 && pool.fault(`host${host.id} registers on another LUN`);
     for (const path of paths) path.target = foreign;
-    host.mayLose = true;
-    pool.hasStorageFault = true;
+    pool.excuses.grant(host, 'a path had led to another LUN');
     const { life } = host;
     const mustNotice = host.uses(lunOf(pool, event)) && event.lasts * 1000 > checkTime;
     return () => {
@@ -143,7 +133,6 @@ const kinds = {
     };
   },
   'a LUN forgets its registrations': (pool, event) => {
-    pool.forget();
     lunOf(pool, event).lun.forget();
     return undefined;
   },
@@ -158,7 +147,6 @@ const kinds = {
     const { weather } = lunOf(pool, event);
     // Linux waits for a command for longer than the monitor does.
     weather.slowness = event.path === 0 ? 2_000 : 12_000;
-    pool.hasStorageFault ||= event.path !== 0;
     return () => {
       weather.slowness = 0;
     };
@@ -172,16 +160,14 @@ const kinds = {
   'a LUN has room for only some paths of a host that restarts': (pool, event) => {
     const { lun } = lunOf(pool, event);
     lun.room = Math.min(lun.room, Math.max(lun.keys.size - 1, 1));
-    const host = hostOf(pool, event);
-    host.hasPower = false;
-    host.end(1_000 + tokenTimeout * 4);
+    hostOf(pool, event).end();
     return () => {
       lun.room = Number.POSITIVE_INFINITY;
     };
   },
   'messages are late': ({ corosync }, event) => {
     const { latency } = corosync;
-    corosync.latency = event.path === 0 ? 100 : tokenTimeout / 2;
+    corosync.latency = event.path === 0 ? 100 : 750;
     return () => {
       corosync.latency = Math.min(latency, corosync.latency);
     };
@@ -192,10 +178,9 @@ const kinds = {
   },
   'dlm_controld dies': (pool, event) => {
     const host = hostOf(pool, event);
-    if (!host.isAlive || !host.hasJoined) return undefined;
+    if (!host.isAlive || !host.isSettled) return undefined;
     host.hasDlm = false;
-    host.hasPower = false;
-    host.mayLose = true;
+    pool.excuses.grant(host, 'its dlm_controld had died');
     return undefined;
   },
   'a monitor restarts': restartMonitor,
@@ -213,20 +198,17 @@ const duringUpgrade = [
 /** Starts the current monitor. */
 function restartMonitor(pool: Pool, event: Event): undefined {
   const host = hostOf(pool, event);
-  if (!host.isAlive || host.isFrozen) return;
-  // The new monitor cannot distinguish a fence from an array that has forgotten its registrations.
-  if (pool.hasForgotten || pool.luns.some(({ weather }) => weather.isSilent)) host.mayLose = true;
+  const { life } = host;
   host.isUpgraded = true;
-  host.startMonitor();
+  host.whenAwake(() => host.isAlive && host.life === life && host.startMonitor());
+  return undefined;
 }
 
 function restartArray(pool: Pool): () => void {
-  pool.hasStorageFault = true;
   for (const { weather } of pool.luns) weather.isSilent = true;
   const began = pool.clock.now;
   return () => {
     for (const path of pool.hosts.flatMap(({ paths }) => [...paths.values()].flat())) path.noteRestart(began);
-    pool.forget(began);
     for (const { lun, weather } of pool.luns) {
       lun.losePower();
       weather.isSilent = false;
@@ -244,7 +226,6 @@ function freeze(pool: Pool, event: Event): (() => void) | undefined {
   const host = hostOf(pool, event);
   if (!host.isAlive || host.isFrozen) return undefined;
   const { life } = host;
-  host.mayLose = true;
   host.freeze();
   return () => host.life === life && host.isAlive && host.thaw();
 }
@@ -254,11 +235,17 @@ function isolate(pool: Pool, event: Event): () => void {
 }
 
 function cutNetwork(pool: Pool, event: Event): () => void {
-  const host = hostOf(pool, event);
-  // Either of two hosts may fence the other one.
-  for (const each of pool.isPair ? pool.hosts : [host]) each.mayLose = true;
-  pool.corosync.move(host.id, host.id);
-  return () => pool.corosync.move(host.id, 0);
+  const victim = hostOf(pool, event);
+  return split(pool, (host) => (host === victim ? host.id : 0));
+}
+
+/** Moves hosts to other sides of the network. The side 0 is the usual one. */
+export function split({ hosts, corosync }: Pool, sideOf: (host: SimulatedHost) => number): () => void {
+  const moved = hosts.filter((host) => sideOf(host) !== 0);
+  for (const host of moved) corosync.move(host.id, sideOf(host));
+  return () => {
+    for (const { id } of moved) corosync.move(id, 0);
+  };
 }
 
 function cutPath(pool: Pool, event: Event): (() => void) | undefined {
@@ -266,7 +253,6 @@ function cutPath(pool: Pool, event: Event): (() => void) | undefined {
   const path = host.paths.get(lun.id)?.[event.path % 2];
   if (path === undefined || path.state !== 'well') return undefined;
   path.state = 'silent';
-  noteLostPath(pool);
   const guest = host.uses(lun) ? host.guests.get(lun.id) : undefined;
   return () => {
     path.state = 'well';
@@ -276,12 +262,10 @@ function cutPath(pool: Pool, event: Event): (() => void) | undefined {
 
 function cutStorage(pool: Pool, event: Event): () => void {
   const host = hostOf(pool, event);
-  host.mayLose = true;
   const paths = [...host.paths.values()].flat().filter(({ state }) => state === 'well');
   for (const path of paths) path.state = 'silent';
-  noteLostPath(pool);
   const { life } = host;
-  const isCalm = (): boolean => pool.events === 1 && host.hasJoined;
+  const isCalm = (): boolean => pool.events === 1 && host.isSettled;
   const cancel = pool.clock.after(storageTimeout + 30_000, () => {
     if (host.life === life && host.isAlive && isCalm() && event.kind === 'a host loses the storage')
       pool.fault(`host${host.id} keeps its locks without the storage`);
@@ -292,21 +276,7 @@ function cutStorage(pool: Pool, event: Event): () => void {
   };
 }
 
-function areLost(paths: readonly SimulatedPath[]): boolean {
-  return paths.every(({ state }) => state !== 'well');
-}
-
-function noteLostPath(pool: Pool): void {
-  for (const host of pool.hosts.filter(({ paths }) => [...paths.values()].some(areLost))) {
-    pool.hasStorageFault = true;
-    const { life } = host;
-    pool.clock.after(storageTimeout / 2, () => {
-      host.mayLose ||= host.life === life && [...host.paths.values()].some(areLost);
-    });
-  }
-}
-
-export function chooseEvents({ random, isUpgrading, hosts }: Pool): readonly Event[] {
+export function chooseEvents({ random, shape: { isUpgrading }, hosts }: Pool): readonly Event[] {
   const choose = (names: readonly Event['kind'][]): Event => ({
     at: random.below(period * 10) / 10,
     lasts: 1 + random.below(random.pick(durations) ?? 0),

@@ -1,6 +1,6 @@
-/** A fake xapi and a fake watchdog for the real high availability of a simulated host. */
+/** A fake xapi for the real high availability of a simulated host. */
 import type { HighAvailability } from '../../../cluster/ha/index.ts';
-import { watchdogTimeout } from '../../../cluster/ha/lease.ts';
+import type { LeaseState } from '../../../cluster/ha/lease.ts';
 import type { ScriptResult } from '../../../cluster/ha/scripts.ts';
 import type { HaState } from '../../../cluster/ha/state.ts';
 import type { Monitor } from '../../../cluster/monitor/monitor.ts';
@@ -9,8 +9,7 @@ import type { SimulatedHost } from './host.ts';
 import type { Pool } from './pool.ts';
 import type { SimulatedLun } from './storage.ts';
 
-/** Milliseconds: xapi's timeout T, and the pause between two queries, and between two feedings of the watchdog. */
-const haTimeout = 15_000;
+/** Milliseconds between two queries. */
 const pause = 2_000;
 
 export class FakeToolstack {
@@ -18,7 +17,7 @@ export class FakeToolstack {
   readonly #host: SimulatedHost;
   #ha: HighAvailability | undefined;
   #saved: HaState | undefined;
-  #stopWatchdog = (): void => {};
+  #xapi = Promise.resolve();
   #liveset: readonly LivesetHost[] = [];
   /** Whether an admin has asked for `xe host-emergency-ha-disable`. */
   isDisabled = false;
@@ -30,11 +29,16 @@ export class FakeToolstack {
     this.#host = host;
   }
 
+  get lease(): LeaseState {
+    return this.#ha?.lease.state ?? 'none';
+  }
+
   /** The first problem; undefined if there is none. */
   get lack(): string | undefined {
     if (this.isDisabled) return undefined;
     if (!this.runsVms) return 'has not joined high availability';
-    if (this.#liveset.some(({ liveness }) => !liveness)) return 'calls a host dead';
+    const wrong = this.#liveset.find(({ id, liveness }) => liveness !== this.#pool.hosts[id - 1]?.isAlive);
+    if (wrong !== undefined) return `calls host${wrong.id} ${wrong.liveness ? 'live' : 'dead'}`;
     return this.#liveset.some(({ master }) => master) ? undefined : 'knows no coordinator';
   }
 
@@ -47,8 +51,8 @@ export class FakeToolstack {
   #hasMissedStart(host: number): boolean {
     const { hosts, luns } = this.#pool;
     const other = hosts[host - 1];
-    // A host that attaches an SR fences lost hosts, too, and can be faster than dlm.
-    const isFenced = this.#pool.isFenced(this.#host.life) || !this.#host.uses(luns[0] as SimulatedLun);
+    const lun = luns[0] as SimulatedLun;
+    const isFenced = lun.replayed.has(this.#host.life) || !this.#host.uses(lun);
     return isFenced && other !== undefined && !other.life.endsWith('.1');
   }
 
@@ -66,47 +70,46 @@ export class FakeToolstack {
           if (!signal.aborted) this.#saved = state;
         },
       },
-      readSettings: () => ({ generation: 'first', timeout: haTimeout, hosts }),
+      readSettings: () => ({ generation: 'first', timeout: pool.shape.haTimeout ?? 0, hosts }),
       findHeartbeatSr: () =>
-        host.uses(lun) ? { scsiId: lun.id, hasRedoLog: true, hasLocks: true } : undefined,
+        host.uses(lun)
+          ? { scsiId: lun.id, hasRedoLog: true, hasLocks: host.dlm?.isReady === true }
+          : undefined,
       startWatchdog: async () => {
-        if (!signal.aborted) this.#feedWatchdog();
+        if (!signal.aborted) host.startWatchdog();
       },
       isAllStorageFenced: async () => false,
-      // Timers of a frozen host still fire in the simulation.
-      reset: (why) => host.isFrozen || reset(why),
+      reset,
     });
     this.#ha = ha;
     ha.follow(signal).catch((error: Error) => pool.fault(`HA of host${host.id} ended: ${error}`));
-    void (async () => {
-      for (; !signal.aborted; await pool.clock.sleep(pause)) {
-        if (host.isFrozen) continue;
-        if (ha.lease.state === 'valid') this.#feedWatchdog();
-        if (ha.lease.state === 'none') this.#stopWatchdog();
-      }
-    })();
   }
 
   /** Follows the power of the host. */
   boot(): void {
-    this.#runXapi(this.#host.life).catch(({ message }: Error) =>
+    this.#xapi = this.#runXapi(this.#host.life).catch(({ message }: Error) =>
       this.#pool.fault(`host${this.#host.id}: ${message}`),
     );
   }
 
   end(): void {
-    this.#stopWatchdog();
     this.runsVms = false;
     this.isCoordinator = false;
     this.isDisabled = false;
     this.#liveset = [];
   }
 
-  #feedWatchdog(): void {
-    this.#stopWatchdog();
-    this.#stopWatchdog = this.#pool.clock.after(watchdogTimeout * 1000, () =>
-      this.#host.reset('Its watchdog has run out'),
-    );
+  /** xapi's part of a shutdown. It ends with xapi. */
+  async shutDown(): Promise<void> {
+    this.isDisabled = true;
+    if (this.runsVms) await this.#xapi;
+    this.runsVms = false;
+    this.isCoordinator = false;
+  }
+
+  /** The monitor's part. */
+  async leave(): Promise<void> {
+    await this.#host.run(async () => await this.#ha?.leave());
   }
 
   async #runXapi(life: string): Promise<void> {
@@ -114,7 +117,7 @@ export class FakeToolstack {
     const call = (line: string) => this.#call(line, life);
     if (life === '1.1') while ((await call('ha_set_pool_state init')).code !== 0) await clock.sleep(pause);
     while ((await call('ha_start_daemon')).code !== 0) await clock.sleep(pause);
-    this.runsVms = true;
+    this.runsVms = !this.isDisabled;
     for (let known = ''; !this.isDisabled; await clock.sleep(pause)) {
       const { text } = await call('ha_query_liveset');
       this.#judge(text === known ? this.#liveset : parseLiveset(text, this.#host.id));
@@ -134,7 +137,8 @@ export class FakeToolstack {
     for (const { id, liveness } of liveset) {
       const runsVms = this.#pool.hosts[id - 1]?.toolstack?.runsVms === true;
       // A host that is cut off does not hear that another host has returned. It is fenced then, and cannot act.
-      const isStale = this.#host.mayLose && (!this.#callsLive(id) || this.#hasMissedStart(id));
+      const isStale =
+        this.#pool.excuses.has(this.#host) && (!this.#callsLive(id) || this.#hasMissedStart(id));
       if (!liveness && runsVms && !isStale) throw new Error(`it calls host${id} dead, which runs VMs`);
     }
     this.#liveset = liveset;

@@ -4,7 +4,9 @@ import type { Pool } from './pool.ts';
 import type { SimulatedLun, SimulatedPath } from './storage.ts';
 
 /** Milliseconds. */
-const attachPause = 5_000;
+const pause = 1_000;
+/** Until `SR.attach` gives up on its mount. */
+const mountTimeout = 300_000;
 /** Until an admin restarts a host that has lost an SR without a fence. */
 const adminTime = 300_000;
 /** Until the monitor has checked each path. */
@@ -16,11 +18,13 @@ export class Guest {
   /** Whether the host has the SR. */
   isAttached = false;
   isSuspended = false;
+  isRunning = false;
   readonly #pool: Pool;
   readonly #host: SimulatedHost;
   readonly #life: string;
   readonly #lun: SimulatedLun;
   #straysSince: number | undefined;
+  #attach: Promise<void> | undefined;
 
   constructor(pool: Pool, host: SimulatedHost, lun: SimulatedLun) {
     this.#pool = pool;
@@ -33,23 +37,52 @@ export class Guest {
     return !this.#host.isAlive || this.#host.life !== this.#life;
   }
 
-  /** Attaches the SR, and then writes to it. */
-  async run(): Promise<void> {
-    const [{ clock, corosync }, host] = [this.#pool, this.#host];
-    while (!this.isAttached) {
-      await clock.sleep(attachPause);
-      if (this.#isOver) return;
-      if (corosync.waitsForAll(host.id)) continue;
-      this.isAttached = await host
-        .run((monitor) => monitor.luns.guard(this.#lun.id))
-        .then(
-          () => true,
-          () => false,
-        );
+  /** `SR.attach`. Never returns after the host's end. */
+  async attach(): Promise<void> {
+    this.#attach ??= this.#mount().finally(() => {
+      this.#attach = undefined;
+    });
+    await this.#attach.finally(() => (this.#isOver ? new Promise(() => {}) : undefined));
+  }
+
+  async #mount(): Promise<void> {
+    const [pool, host, { id, journals }] = [this.#pool, this.#host, this.#lun];
+    if (this.isAttached || this.#isOver) return;
+    if (!pool.corosync.votes.isQuorate(pool.corosync.nodeOf(host.id)))
+      throw new Error('The cluster has no quorum.');
+    await host.run((monitor) => monitor.luns.guard(id));
+    if (!(await this.#awaitLocks(mountTimeout))) {
+      await host.run((monitor) => monitor.luns.release(id));
+      throw new Error('The mount has got no locks.');
     }
-    if (this.#isOver) return;
-    host.hasJoined = true;
-    this.#pool.replay(this.#lun);
+    if (this.#isOver || host.dlm === undefined) return;
+    this.isAttached = true;
+    host.dlm.hasState = true;
+    journals.set(this.#life, host.dlm.node);
+    pool.tell(`host${host.id} mounts ${id}`);
+    pool.replayBy(host);
+  }
+
+  /** Stops the guest, and detaches the SR. Both need locks and writes. */
+  async detach(): Promise<void> {
+    await this.#attach?.catch(() => {});
+    await this.#awaitLocks(this.isAttached ? Number.POSITIVE_INFINITY : 0);
+    if (this.#isOver || !this.isAttached) return;
+    this.isAttached = false;
+    this.#lun.journals.delete(this.#life);
+  }
+
+  async #awaitLocks(timeout: number): Promise<boolean> {
+    const [{ clock }, host] = [this.#pool, this.#host];
+    for (const end = clock.now + timeout; !this.#isOver && clock.now < end; await clock.sleep(pause))
+      if (host.dlm?.isReady && host.reaches(this.#lun) && !this.isSuspended) return true;
+    return this.#isOver;
+  }
+
+  /** Starts the guest, if its SR is plugged. */
+  start(): void {
+    if (this.isRunning || !this.isAttached) return;
+    this.isRunning = true;
     this.#writeSoon();
   }
 
@@ -83,11 +116,14 @@ export class Guest {
       this.#loseSr(isLate);
       return;
     }
-    if (pool.isOpen(this.#lun)) return;
     const isQueued = lun.queue(path.registration);
     const land = (): void => {
-      if (isQueued() && replayed.has(this.#life))
-        pool.fault(`host${this.#host.id} writes to ${id} after its journal was replayed`);
+      if (!isQueued() || !replayed.has(this.#life)) return;
+      if (lun.hasBrokenPromise)
+        pool.excuses.count(
+          'it wrote after its replay, to an array that had broken its promise to keep registrations',
+        );
+      else pool.fault(`host${this.#host.id} writes to ${id} after its journal was replayed`);
     };
     if (weather.slowness === 0) land();
     else pool.clock.after(pool.random.below(slowWrite), land);
@@ -105,14 +141,13 @@ export class Guest {
     const [pool, host, { id }] = [this.#pool, this.#host, this.#lun];
     this.isAttached = false;
     pool.tell(`host${host.id} has no registration on ${id} and loses its SR`);
-    // Linux before 5.3 reports a successful flush to the guest. A host that was frozen does not know yet that it was fenced.
-    const seen = pool.corosync.seenBy(host.id);
-    if (!isLate && !host.hasSlept && (seen.length < 2 || !pool.isQuorate(seen)))
-      pool.fault(`a flush of a guest on host${host.id} to ${id} is lost`);
-    if (!host.mayLose) pool.fault(`host${host.id} was healthy and loses ${id}`);
-    host.mayLose = true;
+    // Linux before 5.3 can report a successful flush to the guest.
+    if (isLate) pool.excuses.count('its flush was delayed on a path that failed');
+    else if (host.hasSlept) pool.excuses.count('its flush was refused after a freeze');
+    else pool.fault(`a flush of a guest on host${host.id} to ${id} is lost`);
+    if (!pool.excuses.has(host)) pool.fault(`host${host.id} was healthy and loses ${id}`);
     pool.clock.after(adminTime, () => {
-      if (!this.#isOver && !pool.isFenced(this.#life)) host.end();
+      if (!this.#isOver) host.end();
     });
   }
 }

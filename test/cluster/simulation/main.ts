@@ -4,86 +4,138 @@
  * `--without` removes one of the rules in rules.ts, and stops at the first failure.
  * `--commands` adds each change of a registration or reservation to the story of a failure.
  *
- * The last line is `N pools, N failed`.
+ * `node main.ts --cases [--hosts N,N] [--released] [WORDS]` runs the cases of cases.ts whose names have those words, with and without high
+ * availability. `--released` runs them with the monitor of an earlier release.
+ *
+ * The last line is `N pools, N failed`. The counts of the excuses go to stderr.
  */
 import { parseArgs } from 'node:util';
 import { Random } from '../../support/random.ts';
-import { Clock, liveBy } from './clock.ts';
+import { Clock, liveBy, processes } from './clock.ts';
+import type { Shape, Pool as SimulatedPool } from './pool.ts';
 import { removeRule } from './rules.ts';
 
-const { values } = parseArgs({
+const { values, positionals } = parseArgs({
   options: {
     seed: { type: 'string', default: '1' },
     pools: { type: 'string', default: 'Infinity' },
     seconds: { type: 'string', default: 'Infinity' },
     without: { type: 'string' },
     commands: { type: 'boolean', default: false },
+    cases: { type: 'boolean', default: false },
+    hosts: { type: 'string', default: '2,3,4,5,16' },
+    released: { type: 'boolean', default: false },
   },
+  allowPositionals: true,
 });
 if (values.without !== undefined) removeRule(values.without);
 const began = process.hrtime.bigint();
 const clock = new Clock();
 liveBy(clock);
 const { posix } = await import('../../../src/posix/index.ts');
+const { cases, runCase } = await import('./cases.ts');
 const { chooseEvents, plan } = await import('./events.ts');
-const { Pool } = await import('./pool.ts');
+const { chooseShape, Pool } = await import('./pool.ts');
 type Events = ReturnType<typeof chooseEvents>;
 // The stack traces of expected errors would take much of the time.
 Error.stackTraceLimit = 0;
 
 /** Milliseconds for the first attach, and for the recovery after the last fault. */
-const beginning = 20_000;
+const beginning = 60_000;
 const aftermath = 900_000;
 
-let pool: InstanceType<typeof Pool>;
-posix().syslog = (_priority, text) => pool.tell(`  ${text}`);
+let pool: SimulatedPool;
+posix().syslog = (_priority, text) => pool.tell(`  ${processes.getStore()?.name}: ${text}`);
 
-async function live(seed: number, events?: Events): Promise<InstanceType<typeof Pool>> {
+function makePool(seed: number, shape?: Shape): void {
   clock.clear();
-  pool = new Pool(clock, new Random(seed));
+  const random = new Random(seed);
+  pool = new Pool(clock, random, shape ?? chooseShape(random));
   if (values.commands) for (const { lun } of pool.luns) lun.onChange = (text) => pool.tell(`    ${text}`);
-  const chosen = chooseEvents(pool);
-  const happening = events ?? chosen;
-  for (const host of pool.hosts) host.start();
-  await clock.run(beginning);
-  for (const event of happening) plan(pool, event);
-  const last = Math.max(0, ...happening.map(({ at, lasts }) => at + lasts));
-  await clock.run(last * 1000);
-  for (
-    let waited = 0;
-    waited < aftermath && pool.faults.length === 0 && pool.hosts.some(({ lack }) => lack !== undefined);
-    waited += 5_000
-  )
-    await clock.run(5_000);
-  for (const { id, lack } of pool.hosts) if (lack !== undefined) pool.fault(`in the end host${id} ${lack}`);
-  return pool;
 }
 
-/** Finds the fewest faults that cause the failure of a pool. */
-async function shorten(seed: number): Promise<Events> {
-  let events = chooseEvents(new Pool(clock, new Random(seed)));
-  for (const event of events) {
+async function boot(): Promise<void> {
+  void pool.excuses.follow();
+  for (const host of pool.hosts) host.start();
+  await pool.settle(beginning);
+  // dlm fences no host for 30 s after a join.
+  await clock.run(Math.max(30_000 - clock.now, 0));
+}
+
+async function live(seed: number, events?: Events): Promise<Events> {
+  makePool(seed);
+  const chosen = chooseEvents(pool);
+  await boot();
+  for (const event of events ?? chosen) plan(pool, event);
+  await clock.run(Math.max(0, ...(events ?? chosen).map(({ at, lasts }) => at + lasts + 1)) * 1000);
+  await pool.settle(aftermath);
+  return chosen;
+}
+
+/** Repeats a pool with the fewest faults that cause its failure. */
+async function shorten(seed: number, all: Events): Promise<void> {
+  let events = all;
+  for (const event of all) {
     const fewer = events.filter((each) => each !== event);
-    if ((await live(seed, fewer)).faults.length > 0) events = fewer;
+    await live(seed, fewer);
+    if (pool.faults.length > 0) events = fewer;
   }
-  return events;
+  await live(seed, events);
 }
 
 const elapsed = (): number => Number(process.hrtime.bigint() - began) / 1e9;
+const excuses = new Map<string, number>();
 let [pools, failed, hostTime] = [0, 0, 0];
-while (pools < Number(values.pools) && elapsed() < Number(values.seconds)) {
-  const seed = Number(values.seed) + pools;
-  const { faults, hosts } = await live(seed);
+
+/** Counts the last pool. Answers whether the run goes on. */
+async function report(name: string, repeat: () => Promise<void>): Promise<boolean> {
   pools += 1;
-  hostTime += hosts.length * clock.now;
-  if (faults.length === 0) continue;
+  hostTime += pool.hosts.length * clock.now;
+  for (const [excuse, count] of pool.excuses.used) excuses.set(excuse, (excuses.get(excuse) ?? 0) + count);
+  if (pool.faults.length === 0) return true;
   failed += 1;
-  process.stdout.write(`seed ${seed}: ${faults[0]}\n`);
-  if (values.without !== undefined) break;
-  if (failed > 5) continue;
-  const { story } = await live(seed, await shorten(seed));
-  process.stdout.write(`${story.map((line) => `${line}\n`).join('')}\n`);
+  process.stdout.write(`${name}: ${pool.faults[0]}\n`);
+  if (values.without !== undefined) return false;
+  if (failed > 5 || values.released) return true;
+  await repeat();
+  process.stdout.write(`${pool.story.map((line) => `${line}\n`).join('')}\n`);
+  return true;
 }
+
+async function runRandomPools(): Promise<void> {
+  while (pools < Number(values.pools) && elapsed() < Number(values.seconds)) {
+    const seed = Number(values.seed) + pools;
+    const events = await live(seed);
+    if (!(await report(`seed ${seed}`, () => shorten(seed, events)))) return;
+  }
+}
+
+async function runCases(): Promise<void> {
+  for (const [name, each] of Object.entries(cases).filter(([name]) => name.includes(positionals.join(' ')))) {
+    for (const hosts of values.hosts.split(',').map(Number)) {
+      // The released monitor has no high availability.
+      for (const haTimeout of values.released ? [undefined] : [undefined, 60_000]) {
+        const shape = {
+          hosts,
+          luns: 1,
+          haTimeout,
+          isUpgrading: values.released,
+          isPolite: true,
+          ...each.shape,
+        };
+        if (each.applies?.(shape) === false) continue;
+        makePool(Number(values.seed), shape);
+        await boot();
+        await runCase(pool, each);
+        if (!(await report(`${name} (${hosts} hosts${pool.hasHa ? ', HA' : ''})`, async () => {}))) return;
+      }
+    }
+  }
+}
+
+await (values.cases ? runCases() : runRandomPools());
+for (const [excuse, count] of [...excuses].sort((a, b) => b[1] - a[1]))
+  process.stderr.write(`${String(count).padStart(7)}  ${excuse}\n`);
 process.stderr.write(`${(hostTime / 3_600_000).toFixed(1)} hours of hosts in ${elapsed().toFixed(0)} s\n`);
 process.stdout.write(`${pools} pools, ${failed} failed\n`);
 process.exit(failed === 0 ? 0 : 1);

@@ -1,5 +1,5 @@
 /**
- * `node remove-rules.ts [--pools N] [RULE...]` removes each rule of rules.ts once, and simulates pools until one fails.
+ * `node remove-rules.ts [--pools N] [RULE...]` removes each rule of rules.ts once. It runs the named cases, and then simulates pools until one fails.
  * A pool does not count if it also fails with the rule.
  */
 import { spawnSync } from 'node:child_process';
@@ -15,17 +15,14 @@ const pools = Number(values.pools);
 
 /** Simulates pools from a seed on, and returns the line of the first failure. */
 function simulate(seed: number, count: number, ...options: readonly string[]): string | undefined {
-  const words = [
-    join(import.meta.dirname, 'main.ts'),
-    '--seed',
-    `${seed}`,
-    '--pools',
-    `${count}`,
-    ...options,
-  ];
+  return run('--seed', `${seed}`, '--pools', `${count}`, ...options);
+}
+
+function run(...options: readonly string[]): string | undefined {
+  const words = [join(import.meta.dirname, 'main.ts'), ...options];
   const { stdout, stderr } = spawnSync(process.execPath, words, { encoding: 'utf8' });
   if (!/^\d+ pools, \d+ failed$/m.test(stdout)) throw new Error(`The simulation has crashed: ${stderr}`);
-  return /^seed .*/.exec(stdout)?.[0];
+  return / 0 failed$/m.test(stdout) ? undefined : stdout.split('\n')[0];
 }
 
 function findFailure(rule: string, first = 1): string | undefined {
@@ -38,7 +35,7 @@ function findFailure(rule: string, first = 1): string | undefined {
 const chosen = positionals.length > 0 ? positionals : Object.keys(rules);
 let missed = 0;
 for (const rule of chosen) {
-  const failure = findFailure(rule);
+  const failure = run('--cases', '--hosts', '4', '--without', rule) ?? findFailure(rule);
   if (failure === undefined) missed += 1;
   process.stdout.write(`${rule}: ${failure ?? `NOT NOTICED in ${pools} pools`}\n`);
 }

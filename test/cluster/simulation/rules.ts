@@ -28,30 +28,15 @@ export const rules: Readonly<Record<string, Removal>> = {
     'await this.#contact.inTouch().peers.registerUsers(scsiId);',
     '[];',
   ],
-  'register all hosts before a fence reserves': [
-    'monitor/lun-fencing.ts',
-    'return this.#contact.self.place === undefined;',
-    'return false;',
-  ],
   'wait for paths that are not registered yet': [
     'monitor/lun-registration.ts',
     'isInUse && !this.#registered.has(name)',
     'false',
   ],
-  'renew forgotten registrations': [
-    'monitor/lun-decision.ts',
-    "if (!isInDoubt) return 'register';",
-    "if (!isInDoubt) return 'wait';",
-  ],
   'remove the registrations of a lost host': [
     'reservations/registrations.ts',
     'if (!keys.includes(victim)) return;',
     'return;',
-  ],
-  'fence on every LUN': [
-    'monitor/lun-fencing.ts',
-    'for (const scsiId of [...this.#keeper.luns.keys()].sort()) {',
-    'for (const scsiId of [...this.#keeper.luns.keys()].sort().slice(0, 1)) {',
   ],
   'abort the queued writes of a fenced host': [
     'reservations/commands.ts',
@@ -73,69 +58,89 @@ export const rules: Readonly<Record<string, Removal>> = {
     '? await send(0) : outcome',
     '? outcome : outcome',
   ],
-  'suspend writes while others may fence': [
-    'monitor/write-suspension.ts',
-    'this.#host.suspendWrites(scsiId)',
-    'Promise.resolve()',
-  ],
-  'reset a fenced host': [
-    'monitor/lun-decision.ts',
-    "!quorum.mayBeFenced) ? 'reset' : 'wait';",
-    "!quorum.mayBeFenced) ? 'register' : 'wait';",
-  ],
-  'register again only after staying in the majority': [
-    'monitor/lun-decision.ts',
-    ' || quorum.wasInDoubtSince(facts.seenAt)',
-    '',
-  ],
-  'ask another host before registering again': [
-    'monitor/peers.ts',
-    'async awaitMessages(): Promise<void> {',
-    'async awaitMessages(): Promise<void> { return;',
-  ],
-  'remove a fenced host that has registered again': [
-    'monitor/lun-keeper.ts',
-    'await lun.removeFenced(paths, found.others);',
-    '',
-  ],
   'reset a host that has lost a LUN': ['monitor/luns.ts', 'if (hasLasted(lun.reachedSince))', 'if (false)'],
   'give a host time to connect after an outage of the array': [
     'monitor/luns.ts',
     'if (hasLasted(lun.reachedSince))',
     'if (true)',
   ],
+  'renew forgotten registrations': [
+    'witness/own-state.ts',
+    "found.own > 0 ? 'keep' : 'register'",
+    "found.own > 0 ? 'keep' : 'wait'",
+  ],
   'keep a host if no other host reaches the LUN': [
     'monitor/luns.ts',
-    'await this.#contact.inTouch().peers.ask({ reach: scsiId });',
+    'await this.#contact.inTouch().peers.ask({ reach: lun.scsiId });',
     '',
   ],
-  'reset a host without dlm_controld': [
-    'monitor/luns.ts',
-    'await this.#endWithoutLocks().catch(() => {});',
-    '',
+  'reset a host without dlm_controld': ['monitor/luns.ts', 'this.#guarded.length > 0 &&', 'false &&'],
+  'wait for a gap in the network': ['witness/gap.ts', 'facts.hasPowerFencing || isMixed ||', 'true ||'],
+  'stop waiting for dead hosts': ['witness/gap.ts', 'isDue && leadsSurvivors(facts, fresh)', 'false'],
+  'stop waiting only for hosts that are silent on the LUN': [
+    'witness/gap.ts',
+    'isDue && leadsSurvivors(facts, fresh)',
+    'isDue',
   ],
-  'let the first LUN decide between two hosts': ['monitor/lun-decision.ts', ' && hasWonEarlierLuns', ''],
-  'note a fence on the LUN': [
-    'reservations/duel.ts',
-    'await noteFence(paths, victim.place, victim.key);',
-    '',
+  'hold dlm_controld during a gap': [
+    'witness/decide.ts',
+    'holdsDlm: holdsDlm(facts, luns)',
+    'holdsDlm: false',
   ],
-  'continue if no note names this host': [
-    'monitor/lun-decision.ts',
-    'hearsPeers && canUseNote(facts)',
+  'suspend writes while others may fence': [
+    'witness/own-state.ts',
+    'if (now - lun.safeAt >= times.late) return',
+    'if (false) return',
+  ],
+  'reset a host that finds a mark': ['witness/own-state.ts', 'if (marker !== undefined)', 'if (false)'],
+  'reset a host after the longest gap': [
+    'witness/own-state.ts',
+    'now - lun.safeAt >= times.gap &&',
+    'false &&',
+  ],
+  'wait for the reset of a host if the array forgets': [
+    'witness/fence.ts',
+    'lun.isPersistent ? 0 :',
+    'true ? 0 :',
+  ],
+  'remove a key only after its host is silent': [
+    'witness/fence.ts',
+    '!loss.isStill || silence < times.late + 2 * times.beat',
     'false',
   ],
-  'let one host continue after all have lost each other': [
-    'monitor/stalemate.ts',
-    'if (undecided >= looksInARow) await this.#ask();',
-    '',
+  'let the larger side continue': ['witness/sides.ts', 'if (rival !== undefined)', 'if (false)'],
+  'attach no LUN that another part of the cluster uses': [
+    'monitor/lun-entry.ts',
+    'host === undefined && isSeen &&',
+    'isSeen &&',
   ],
-  'call a host dead only after its lease': ['ha/lost-hosts.ts', '>= state.timeout + margin', '>= 0'],
+  'remove a fenced host that has registered again': [
+    'witness/decide.ts',
+    '...staleKeys(facts, lun)',
+    '...[]',
+  ],
+  'start with a majority': [
+    'witness/decide.ts',
+    'quorum.present.size * 2 > configured.length ||',
+    'false ||',
+  ],
+  'give quorum to the last hosts': [
+    'witness/decide.ts',
+    'missing === 0 || (hasWon && missing * 2 < expectedVotes)',
+    'false',
+  ],
+  'plug SRs when quorum arrives': ['pool/late-plug.ts', 'awaited.length > 0 && isQuorate()', 'false'],
   'renew a lease only by the LUN or a quorum': [
     'ha/lease.ts',
-    ' && !this.#cluster.quorum.wasInDoubtSince(before)',
+    ' && quorum.isBacked && !quorum.wasInDoubtSince(before)',
     '',
   ],
+  'call a disarmed host dead after the longest gap': [
+    'ha/lost-hosts.ts',
+    'silence >= this.#cluster.gap + byWatchdog',
+    'false',
+  ],
+  'call a host dead only after its lease': ['ha/lost-hosts.ts', '>= state.timeout + margin', '>= 0'],
   'elect a coordinator only with a quorum': ['ha/election.ts', 'await replica.exchangeBefore(end);', ''],
 };
 

@@ -3,6 +3,7 @@ import type { LunPath, ScsiAnswer } from '../../../cluster/reservations/index.ts
 import type { Random } from '../../support/random.ts';
 import { check, FakeLun, FakePath } from '../fake-lun.ts';
 import type { Clock } from './clock.ts';
+import type { Node } from './corosync.ts';
 
 /** The timeout of a command, in milliseconds. */
 const timeout = 8_000;
@@ -23,7 +24,9 @@ export interface SimulatedLun {
   readonly id: string;
   readonly lun: FakeLun;
   readonly weather: Weather;
-  /** The {@link SimulatedHost.life} of each host with a replayed journal. */
+  /** The hosts that have mounted the SR and not unmounted it, by {@link SimulatedHost.life}. */
+  readonly journals: Map<string, Node>;
+  /** Those whose journals are replayed. */
   readonly replayed: Set<string>;
   /** Whether the array has one registration for both paths of a host. */
   readonly joinsPaths: boolean;
@@ -33,10 +36,11 @@ export interface SimulatedLun {
 export function makeLun(id: string, random: Random, isPolite: boolean): SimulatedLun {
   const hasHabit = (): boolean => random.below(4) === 0 && !isPolite;
   const lun = new FakeLun(id);
+  lun.blockSize = hasHabit() ? 4096 : 512;
   lun.hasAptpl = !hasHabit();
   lun.overwritesInPlace = !hasHabit();
   const weather = { isSilent: false, isRough: false, slowness: 0 };
-  return { id, lun, weather, replayed: new Set(), joinsPaths: hasHabit() };
+  return { id, lun, weather, journals: new Map(), replayed: new Set(), joinsPaths: hasHabit() };
 }
 
 export class SimulatedPath implements LunPath {
@@ -113,7 +117,8 @@ export class SimulatedPath implements LunPath {
   async command(block: Uint8Array, transfer: { readonly dataOut?: Uint8Array } = {}): Promise<ScsiAnswer> {
     const { weather } = this.#lun;
     const end = this.#clock.now + timeout;
-    await this.#clock.sleep(1 + this.#random.below(4));
+    // Some commands take no time, because timers are most of the simulation's work.
+    if (block[0] === 0x5f || this.#random.below(3) === 0) await this.#clock.sleep(1 + this.#random.below(8));
     // The first command hangs. Further commands fail at once.
     if (!this.#isSilent) this.#hangs = false;
     if (this.#hangs || this.#clock.now < this.#isBusyUntil)

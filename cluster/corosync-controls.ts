@@ -1,0 +1,34 @@
+/** Changes how the running corosync waits and counts. A reload of its configuration undoes both. */
+import { ask } from './ask.ts';
+
+/** Sets for how many milliseconds corosync waits for silent hosts after the token's timeout. Undefined restores its default. */
+export async function setConsensus(milliseconds: number | undefined): Promise<void> {
+  const key = 'totem.consensus';
+  // The removal fails if a reload has removed the key.
+  if (milliseconds === undefined) await ask('corosync', 'corosync-cmapctl', ['-d', key]);
+  else await change('corosync-cmapctl', ['-s', key, 'u32', String(milliseconds)]);
+}
+
+/** Ends that wait now. A lower consensus would only count from corosync's next attempt on. */
+export async function stopWaiting(): Promise<void> {
+  await change('corosync-cmapctl', ['-s', 'runtime.force_gather', 'str', 'yes']);
+}
+
+/** The hosts that corosync reaches by any network. */
+export async function askHeard(): Promise<readonly number[]> {
+  const statistics = await change('corosync-cmapctl', ['-m', 'stats', 'stats.knet']);
+  const links = statistics.matchAll(/^stats\.knet\.node(\d+)\.link\d+\.connected \(\w+\) = 1$/gm);
+  return [...new Set([...links].map(([, host]) => Number(host)))];
+}
+
+/** Lowers the expected votes on all present hosts. This also ends `wait_for_all`. Hosts that return raise them again. */
+export async function expectVotes(votes: number): Promise<void> {
+  await change('corosync-quorumtool', ['-e', String(votes)]);
+}
+
+async function change(tool: string, words: readonly string[]): Promise<string> {
+  const { exitCode, stdout, stderr } = await ask('corosync', tool, words);
+  if (exitCode !== 0)
+    throw new Error(`${tool} ${words.join(' ')}: ${stderr.trim() || `exit code ${exitCode}`}`);
+  return stdout;
+}

@@ -1,0 +1,115 @@
+/** Collects the facts for witness/decide.ts, and carries out the parts of its decision that need no LUN. */
+import type { GuardedLun } from '../guard/requests.ts';
+import { hostBeside } from '../reservations/keys.ts';
+import { decide } from '../witness/decide.ts';
+import type { Decision, LunDecision } from '../witness/facts.ts';
+import type { Times } from '../witness/times.ts';
+import type { Contact } from './contact.ts';
+import type { WatchedLun } from './watched-lun.ts';
+import { WriteSuspension, type WriteSuspensionHost } from './write-suspension.ts';
+
+export interface RefereeHost extends WriteSuspensionHost {
+  readonly times: Times;
+  readonly hasPowerFencing: boolean;
+  /** The numbers of the hosts in corosync's configuration file. */
+  configuredHosts(): readonly number[];
+  /** Resets the host at once. */
+  reset(why: string): void;
+}
+
+export class Referee {
+  /** By SCSI id. */
+  readonly luns = new Map<string, WatchedLun>();
+  readonly writes: WriteSuspension;
+  /** The leases of high availability, by host. Undefined while it is off. */
+  leases = (): ReadonlyMap<number, number> | undefined => undefined;
+  readonly #host: RefereeHost;
+  readonly #contact: Contact;
+  /** One entry for each fence that dlm waits for. */
+  readonly #requests: number[] = [];
+
+  constructor(host: RefereeHost, contact: Contact) {
+    this.#host = host;
+    this.#contact = contact;
+    this.writes = new WriteSuspension(host);
+  }
+
+  get configured(): readonly number[] {
+    return this.#contact.facts?.members.map(({ nodeId }) => nodeId) ?? this.#host.configuredHosts();
+  }
+
+  /** Notes that dlm waits for the fence of a host, until the result is disposed of. */
+  request(host: number): Disposable {
+    this.#requests.push(host);
+    return { [Symbol.dispose]: () => void this.#requests.splice(this.#requests.indexOf(host), 1) };
+  }
+
+  /** Decides. Resets this host, suspends its writes and instructs corosync, if that is the decision. */
+  decide(): Decision {
+    const { facts, ring, quorum } = this.#contact;
+    const [luns, { configured }] = [[...this.luns.values()], this];
+    for (const lun of luns) {
+      if (quorum.isBacked && !quorum.wasInDoubtSince(Math.max(lun.provenAt, ring.firstSteadyAt)))
+        lun.safeAt = Math.max(lun.safeAt, ring.steadyAt);
+    }
+    const { answeredAt, steadyAt, silentSince, heard, heardSince, departures, isUpgraded } = ring;
+    const leases = this.leases();
+    const decision = decide({
+      now: performance.now(),
+      times: this.#host.times,
+      self: facts?.nodeId ?? (luns[0] && hostBeside(luns[0].key, luns[0].key)) ?? 0,
+      hasPowerFencing: this.#host.hasPowerFencing,
+      ring: {
+        ...{
+          quorum,
+          configured,
+          answeredAt,
+          steadyAt,
+          silentSince,
+          heard,
+          heardSince,
+          departures,
+          isUpgraded,
+        },
+        expectedVotes: facts?.hosts ?? configured.length,
+        isQuorate: facts?.quorate ?? true,
+      },
+      luns: luns.map((lun) => lun.facts),
+      requested: new Set(this.#requests),
+      hasHa: leases !== undefined,
+      leases: leases ?? new Map(),
+      nameOf: (host) => facts?.members.find(({ nodeId }) => nodeId === host)?.name ?? `node ${host}`,
+    });
+    for (const lun of luns) {
+      const step = decision.luns.get(lun.scsiId);
+      if (step === undefined) continue;
+      if (step.suspend !== undefined && !lun.isJoining) this.writes.set(lun.scsiId, true);
+      lun.state = stateOf(lun, step);
+    }
+    if (decision.reset !== undefined) this.#host.reset(decision.reset);
+    for (const host of decision.fenced) quorum.fenced(host);
+    ring.carryOut(decision);
+    return decision;
+  }
+
+  /** The same, with the part for one LUN. Undefined if the LUN was released. */
+  decideOn(lun: WatchedLun): LunDecision | undefined {
+    return this.luns.get(lun.scsiId) === lun ? this.decide().luns.get(lun.scsiId) : undefined;
+  }
+}
+
+function stateOf(lun: WatchedLun, { end, suspend }: LunDecision): Omit<GuardedLun, 'scsiId'> {
+  const { view, silence, reader } = lun;
+  if (reader.replacement !== undefined) return { state: 'replaced', why: reader.replacement };
+  if (end !== undefined) return { state: 'fenced', why: end };
+  if (silence !== undefined) return { state: 'silent', why: silence.why };
+  if (view === undefined) return { state: 'silent' };
+  if (lun.wasMissing)
+    return {
+      state: 'unknown',
+      why: 'The target has forgotten this host, which has not registered again yet. If that lasts, repair the network between the hosts',
+    };
+  if (suspend !== undefined) return { state: 'held', why: suspend };
+  if (view.found.reservation !== undefined) return { state: 'well' };
+  return { state: 'open', why: lun.whyOpen ?? 'Its reservation has ended' };
+}

@@ -1,0 +1,48 @@
+/** Picks the side that continues after a split. Safety does not depend on this choice: two sides that both win cost more resets. */
+import type { Facts } from './facts.ts';
+import type { Witness } from './losses.ts';
+
+export interface Standing {
+  /** The hosts that keep their locks together with this one. */
+  readonly side: readonly number[];
+  /** Why this host must not begin a fence now. */
+  readonly veto: string | undefined;
+}
+
+export function isRingRunning({ now, ring, times }: Facts): boolean {
+  return ring.quorum.present.size > 0 && now - ring.answeredAt < 3 * times.beat;
+}
+
+export function findStanding(facts: Facts, luns: readonly Witness[]): Standing {
+  const { configured, expectedVotes, quorum, heard } = facts.ring;
+  const losses = luns.filter(({ isFresh, isJoining }) => isFresh && !isJoining).flatMap((lun) => lun.losses);
+  const running = losses.filter(({ isStill, slot }) => !isStill && slot.state === 'active');
+  // While corosync waits, its members may be dead.
+  const isInTouch = (id: number): boolean => id === facts.self || isRingRunning(facts) || heard.includes(id);
+  const side = [...quorum.present].filter((id) => isInTouch(id) && !running.some(({ host }) => host === id));
+  const rival = running.find(({ isMarked, slot }) => !isMarked && outranks(slot.side, side));
+  const known = [...running, ...losses.filter(({ isMarked }) => isMarked)].map(({ host }) => host);
+  const silent = configured.filter(
+    (id) => !quorum.present.has(id) && !quorum.hasFenced(id) && !known.includes(id),
+  );
+  const isMajority = side.length * 2 > expectedVotes;
+  const findVeto = (): string | undefined => {
+    if (!isRingRunning(facts)) return 'corosync does not answer';
+    if (rival !== undefined)
+      return `${facts.nameOf(rival.host)} runs, and its side of the cluster may continue`;
+    if (isMajority) return undefined;
+    // Two sides that reach different LUNs would each win one.
+    if (luns.some(({ isFresh }) => !isFresh)) return 'this host does not reach all its LUNs';
+    if (silent.length * 2 <= expectedVotes) return undefined;
+    return 'the missing hosts are a majority, which may have lost only the storage. If they are off, run gfs2-sr cluster unblock';
+  };
+  return { side, veto: findVeto() };
+}
+
+/** The larger side wins, and of two equal sides the one with the lowest number. */
+function outranks(one: readonly number[], other: readonly number[]): boolean {
+  if (one.length !== other.length) return one.length > other.length;
+  const lowest = (side: readonly number[], without: readonly number[]): number =>
+    Math.min(...side.filter((host) => !without.includes(host)));
+  return lowest(one, other) <= lowest(other, one);
+}
