@@ -2,6 +2,7 @@
 import { probe } from './a-probe.ts';
 import { share } from './b-share.ts';
 import { hammer } from './c-hammer.ts';
+import { coldStart } from './cold-start.ts';
 import { powerCut } from './d-power-cut.ts';
 import { targetAway } from './e-target-away.ts';
 import { grow } from './f-grow.ts';
@@ -19,8 +20,10 @@ import { storageFence } from './q-storage-fence.ts';
 import { joinAndLeave } from './r-join.ts';
 import { adopt } from './s-adopt.ts';
 import type { Scenario } from './scenario.ts';
+import { switchRestart } from './switch-restart.ts';
 import { failover } from './t-failover.ts';
 import { twoNetworks } from './u-networks.ts';
+import { ups } from './ups.ts';
 import { arrayFailover } from './v-array-failover.ts';
 import { manyLosses } from './w-many-losses.ts';
 import { hba } from './x-hba.ts';
@@ -54,4 +57,7 @@ export const catalogue: readonly Scenario[] = [
   hba,
   habits,
   neighbours,
+  switchRestart,
+  ups,
+  coldStart,
 ];

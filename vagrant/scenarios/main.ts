@@ -123,12 +123,14 @@ async function runFromScratch(scenarios: readonly Scenario[], outcomes: Outcome[
   }
 }
 
-function choose(letters: readonly string[]): readonly Scenario[] {
-  const wanted = letters.join('').replaceAll(/[\s,]/g, '');
-  const unknown = [...wanted].find((letter) => !catalogue.some((scenario) => scenario.letter === letter));
-  if (unknown !== undefined)
+function choose(words: readonly string[]): readonly Scenario[] {
+  const isKnown = (name: string): boolean => catalogue.some(({ letter }) => letter === name);
+  const wanted = words
+    .flatMap((word) => word.split(/[\s,]+/))
+    .flatMap((word) => (isKnown(word) ? [word] : [...word]));
+  if (!wanted.every(isKnown))
     throw new Error(
-      `There is no scenario ${unknown}; there are ${catalogue.map(({ letter }) => letter).join(', ')}.`,
+      `There is no scenario ${words.join(' ')}; there are ${catalogue.map(({ letter }) => letter).join(', ')}.`,
     );
-  return wanted === '' ? catalogue : catalogue.filter(({ letter }) => wanted.includes(letter));
+  return wanted.length === 0 ? catalogue : catalogue.filter(({ letter }) => wanted.includes(letter));
 }

@@ -6,7 +6,7 @@ import type { Host } from './support/host.ts';
 
 /** A story that is told to a lab, and what it proves. */
 export interface Scenario {
-  /** One letter, for `make lab SCENARIO=a`. */
+  /** One letter or a word, for `make lab SCENARIO=a`. */
   readonly letter: string;
   readonly title: string;
   /** What is true if it passes, for those who read the output. */

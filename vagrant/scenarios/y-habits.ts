@@ -23,9 +23,6 @@ export const habits: Scenario = {
   async run(stage) {
     const { hosts, host, step, afterwards, vagrant } = stage;
     const [stays, leaves, target] = [host(1), host(2), vagrant.machine('target')];
-    // LIO supports APTPL only if this folder exists. The other scenarios have an array without APTPL.
-    await target.exec(['mkdir', '-p', '/var/target/pr']);
-    afterwards(() => target.exec(['rm', '-r', '/var/target']));
     await step('a cluster without a fencing device', () => formCluster(hosts, 'storage'));
     afterwards(() => formCluster(hosts, 'power'));
     await step(`${stays.name} starts its cluster in 2015, with a watchdog of 10 s`, async () => {

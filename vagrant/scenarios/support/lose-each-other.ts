@@ -1,4 +1,4 @@
-/** No host hears any other one for a while, so that none of them can tell afterwards who is right. */
+/** No host hears any other one for longer than the cluster waits. The LUN then decides which one continues. */
 import { strict as assert } from 'node:assert';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Stage } from '../scenario.ts';
@@ -9,8 +9,8 @@ import { activate, attachSr, type Sr } from './sr.ts';
 import { startWork, stopWork, type Working } from './work.ts';
 import { checkBlocks, longestGap } from './writer.ts';
 
-/** Milliseconds: longer than the token and the consensus take. */
-const silence = 40_000;
+/** Milliseconds: longer than the cluster waits for a gap. */
+const silence = 130_000;
 
 /** Has all hosts lose each other at once while they write, and sees that one goes on and the others come back. */
 export async function loseEachOther({ hosts, step }: Stage, sr: Sr): Promise<void> {

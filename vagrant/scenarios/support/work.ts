@@ -3,7 +3,7 @@ import type { Host } from './host.ts';
 import type { Volume } from './smapi.ts';
 import { type ActiveDisk, activate, type Sr } from './sr.ts';
 import { createVolume } from './temporary-sr.ts';
-import { startWriter, type Writer } from './writer.ts';
+import { checkBlocks, startWriter, type Writer } from './writer.ts';
 
 /** Blocks with each flush, so that a lost one is found. */
 const together = 32;
@@ -29,4 +29,12 @@ export async function startWork(host: Host, sr: Sr): Promise<Working> {
 export async function stopWork({ disk, writer }: Working): Promise<void> {
   await writer.stop();
   await disk.deactivate();
+}
+
+/** Reads the disk of a writer that has ended, on a host. Returns how many acknowledged blocks are there. */
+export async function checkWork(reader: Host, { volume, writer }: Working): Promise<number> {
+  const disk = await activate(reader, volume);
+  await checkBlocks(reader, disk.device, writer);
+  await disk.deactivate();
+  return writer.count;
 }
