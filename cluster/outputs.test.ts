@@ -192,7 +192,7 @@ describe('what must hold before a gfs2 is mounted', () => {
     [
       'all hosts once',
       { corosync: { ...lost, quorate: false, waitsForAll: true } },
-      /it has not seen every host yet.*gfs2-sr cluster unblock/,
+      /with a majority of its hosts, or with all.*gfs2-sr cluster unblock/,
     ],
     ['dlm_controld', { dlm: undefined }, /^DlmNotRunning: /],
     [

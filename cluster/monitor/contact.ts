@@ -8,8 +8,8 @@ import {
   type Place,
 } from '../reservations/index.ts';
 import { hostOf, keyOf } from '../reservations/keys.ts';
+import { QuorumView, type Votes } from '../witness/quorum-view.ts';
 import type { Peers } from './peers.ts';
-import { QuorumView, type Votes } from './quorum-view.ts';
 import { Ring, type RingHost } from './ring.ts';
 
 /** The state of the cluster, as corosync and dlm report it to the monitor. */

@@ -2,8 +2,8 @@
 import { log } from '../../src/posix/log.ts';
 import { messageOf } from '../../src/text/error-message.ts';
 import type { Decision, RingFacts } from '../witness/facts.ts';
+import type { QuorumView } from '../witness/quorum-view.ts';
 import type { Times } from '../witness/times.ts';
-import type { QuorumView } from './quorum-view.ts';
 import { SingleFlight } from './single-flight.ts';
 
 export interface RingHost {

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { QuorumView } from './quorum-view.ts';
+import { QuorumView } from '../witness/quorum-view.ts';
 import { Stalemate } from './stalemate.ts';
 
 /** Starts node 3 of three. Its dlm waits for a decision. */

@@ -4,7 +4,7 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { log } from '../../src/posix/log.ts';
-import type { QuorumView } from './quorum-view.ts';
+import type { QuorumView } from '../witness/quorum-view.ts';
 
 /** A request to all hosts. */
 export interface StalemateTask {

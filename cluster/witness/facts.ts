@@ -1,5 +1,5 @@
 /** The input and the output of decide.ts. All times are milliseconds of one monotonic clock. */
-import type { QuorumView } from '../monitor/quorum-view.ts';
+import type { QuorumView } from './quorum-view.ts';
 import type { News, Slot } from './slot.ts';
 import type { Times } from './times.ts';
 import type { View } from './view.ts';

@@ -237,19 +237,23 @@ describe('hosts that share the LUNs of a real array, and a real corosync', () =>
     expect(await survivor.ask('write 1')).toMatchObject(every);
   });
 
-  test('a host does not trust itself after it was cut off, and one is reset when its locks are gone', async () => {
-    const { network, hosts } = await startHosts(3);
-    const [one, , three] = hosts as [MonitorProcess, MonitorProcess, MonitorProcess];
-    await three.ask('shut down');
-    await network.cut(3);
-    await network.settled([3]);
-    await network.heal(3);
-    await network.settled([1, 2, 3]);
-    expect(await three.ask({ call: 'doubt' })).toMatchObject({ value: true });
-    await trustsItself(one);
-    await one.ask('lose dlm');
-    expect(await one.end).toBe(9);
-  });
+  test(
+    'a host does not trust itself after it was cut off, and one is reset when its locks are gone',
+    long,
+    async () => {
+      const { network, hosts } = await startHosts(3);
+      const [one, , three] = hosts as [MonitorProcess, MonitorProcess, MonitorProcess];
+      await three.ask('shut down');
+      await network.cut(3);
+      await network.settled([3]);
+      await network.heal(3);
+      await network.settled([1, 2, 3]);
+      expect(await three.ask({ call: 'doubt' })).toMatchObject({ value: true });
+      await trustsItself(one);
+      await one.ask('lose dlm');
+      expect(await one.end).toBe(9);
+    },
+  );
 
   test('a host that has lost the storage is reset, unless nobody has it any more', long, async () => {
     const { hosts } = await startHosts(3);
