@@ -1,5 +1,6 @@
 /** The clustered gfs2 filesystems of this host. */
 import { listFolder, readText } from '../src/proc.ts';
+import { kernelLockspaces } from './dlm.ts';
 
 /** A mounted gfs2 that other hosts can mount at the same time. */
 export interface ClusterFilesystem {
@@ -17,11 +18,23 @@ const folder = '/sys/fs/gfs2';
 export function clusterFilesystems(): readonly ClusterFilesystem[] {
   const mountinfo = readText('/proc/self/mountinfo') ?? '';
   return listFolder(folder)
-    .filter((table) => readText(`${folder}/${table}/lock_module/proto_name`) === 'lock_dlm')
     .map((lockTable) => {
       const device = readText(`${folder}/${lockTable}/id`) ?? '';
       return { lockTable, device, mountPoints: parseMountPoints(mountinfo, device) };
-    });
+    })
+    .filter(
+      (each) =>
+        hasLockModule(each) && readText(`${folder}/${each.lockTable}/lock_module/proto_name`) === 'lock_dlm',
+    );
+}
+
+/** A mount shows its files in sysfs before it has a lock module. The kernel crashes if `proto_name` is read then (fs/gfs2/sys.c). */
+function hasLockModule({ lockTable, mountPoints }: ClusterFilesystem): boolean {
+  return (
+    mountPoints.length > 0 ||
+    kernelLockspaces().includes(lockTable.split(':')[1] ?? '') ||
+    readText(`${folder}/${lockTable}/withdraw`) === '1'
+  );
 }
 
 /**
