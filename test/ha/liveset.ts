@@ -4,9 +4,9 @@ const flags = ['liveness', 'master', 'statefile_access', 'statefile_corrupted', 
 
 export type LivesetHost = Readonly<Record<(typeof flags)[number], boolean>> & { readonly id: number };
 
-/** The uuid of the test host with a number from 1 to 9. */
+/** The uuid of the test host with that number. */
 export function uuidOf(host: number): string {
-  return `00000000-0000-4000-8000-00000000000${host}`;
+  return `00000000-0000-4000-8000-${String(host).padStart(12, '0')}`;
 }
 
 /** Throws for anything that would stop xapi's failover. */
@@ -20,7 +20,7 @@ export function parseLiveset(text: string, self: number): readonly LivesetHost[]
   read(whole, 'status', 'Online');
   read(read(whole, 'localhost', '.*'), 'HostID', uuidOf(self));
   const hosts = [...whole.matchAll(/<host>.*?<\/host>/gs)].map(([host]) => ({
-    id: Number(read(host, 'HostID', '[0-9a-f-]{36}').slice(-1)),
+    id: Number(read(host, 'HostID', '[0-9a-f-]{36}').slice(-12)),
     ...Object.fromEntries(flags.map((flag) => [flag, read(host, flag, 'TRUE|FALSE') === 'TRUE'])),
   })) as LivesetHost[];
   if (hosts.filter(({ master }) => master).length > 1) throw new Error('The liveset has two masters.');
