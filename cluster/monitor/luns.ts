@@ -69,7 +69,7 @@ export class Luns {
       .map(
         ({ host, changedAt }) => [host, view.began - Math.max(changedAt, departures.get(host) ?? 0)] as const,
       );
-    // Without its own key, a host does not know who else is registered.
+    // Without its own key, a host does not know which other hosts are registered.
     const hosts = wasMissing ? this.referee.configured : view.registered;
     return { at: beatAt, hosts, silences: new Map(silences) };
   }

@@ -90,7 +90,6 @@ async function main(): Promise<void> {
     watchdog.update(ha.lease.state, luns.length > 0);
     await sleep(beat, undefined, { signal: ending.signal }).catch(() => {});
   }
-  kernelHost.holdDlm(false);
   const isInUse = ha.replica.state !== undefined || monitor.luns.list.length > 0;
   if (isInUse && (await isShuttingDown().catch(() => false)))
     await leaveAtShutdown(monitor.luns, ha, removeSuspendable);
@@ -99,6 +98,8 @@ async function main(): Promise<void> {
   scripts.close();
   server.close();
   await Promise.race([Promise.all([...following, invitations.close()]), sleep(beat)]);
+  // This comes last, because the steps above can still decide to hold it.
+  kernelHost.holdDlm(false);
 }
 
 async function answer(
