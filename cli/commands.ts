@@ -177,9 +177,9 @@ export const commands: Readonly<Record<string, Command>> = {
   'sr import': {
     usage: '(FOLDER | VOLUME_GROUP) --to SR [--yes|--json]',
     summary:
-      'Show the disks of another SR, in vhd, qcow2 or raw; with --yes, copy them with their snapshots into an attached SR',
+      'Show the disks of another SR or hypervisor (vhd, qcow2, raw, vmdk, vhdx). With --yes, copy them with their snapshots into an attached SR.',
     details: [
-      'FOLDER is that of a file SR (ext, NFS), and VOLUME_GROUP that of an SR on LVM, such as VG_XenStorage-UUID. Their VMs must be shut down, and the SR unplugged. Nothing is changed there.',
+      'FOLDER is that of a file SR (ext, NFS), or has disks of VMware or Hyper-V. VOLUME_GROUP is that of an SR on LVM, such as VG_XenStorage-UUID. Their VMs must be shut down, and the SR unplugged. Nothing is changed there.',
       'When it was stopped, the same command goes on: what is there already is not copied again.',
     ],
     run: async (args, terminal) => (await import('./sr/import.ts')).importDisks(args, terminal),

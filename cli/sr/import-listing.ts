@@ -21,6 +21,8 @@ interface ListedDisk {
   readonly why: string | null;
   /** What the volume will not have; null where it has all. */
   readonly without: string | null;
+  /** How the image is read if its name and its content disagree. */
+  readonly note: string | null;
 }
 
 /** Lists disks by their trees, and then what cannot be imported. */
@@ -37,6 +39,7 @@ export function listDisks({ trees, importStates, refused }: ImportPlan): readonl
         state: 'refused',
         why,
         without: null,
+        note: null,
       }),
     ),
   ];
@@ -69,7 +72,8 @@ function listTree(
       const members = [disk, ...snapshots];
       const used = members.reduce((total, member) => total + count(member.source), 0n);
       const listed = { name, uuid: key, size: source.size, used, snapshots: snapshots.length };
-      return { ...listed, ...sumUp(members, importStates), without: describeInner(members) };
+      const remarks = { without: describeInner(members), note: source.note ?? null };
+      return { ...listed, ...sumUp(members, importStates), ...remarks };
     });
 }
 
@@ -114,8 +118,9 @@ export const columns: readonly Column<ListedDisk>[] = [
   },
   {
     title: 'IMPORT',
-    value: ({ state, why, without }) => {
-      const said = why ?? (state === 'ready' ? 'ready' : 'is there already');
+    value: ({ state, why, without, note }) => {
+      const result = why ?? (state === 'ready' ? 'ready' : 'is there already');
+      const said = note === null ? result : `${result}, ${note}`;
       return without === null ? said : `${said}, in its current state, without ${without}`;
     },
     style: ({ state }) =>

@@ -48,7 +48,7 @@ export async function importDisks(args: readonly string[], terminal: Terminal): 
   const missing = await listMissing(place, sr, plan, failures);
   if (missing.length === 0) return;
   print(`Not on the SR ${JSON.stringify(sr.name)}:`);
-  for (const { name, why } of missing) print(`  ${printable(name)}: ${why}`);
+  for (const { name, why } of missing) print(`  ${printable(name)}: ${printable(why)}`);
   throw new Error(
     `disks of ${from} are missing on the new SR, or differ there; keep the old SR until they are there`,
   );

@@ -1,17 +1,14 @@
 /** Copies single images, without their parents, by QEMU's tools. */
-import { closeSync, openSync, realpathSync, rmSync, statSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { realpathSync } from 'node:fs';
 import { PluginError } from '../../src/smapi/errors.ts';
 import type { Inherited } from '../driver/index.ts';
-import { formatDriver, type ImageFormat } from '../index.ts';
+import type { ImageFormat } from '../index.ts';
+import type { CopySource } from '../tools/data-size.ts';
 import { qemuImg, reportPercent } from '../tools/qemu-img.ts';
-import { writeVhdView } from '../vhd/content.ts';
-import { readVhdHeader } from '../vhd/header.ts';
-import type { ForeignImage } from './image.ts';
-
-/** Milliseconds for all data of an image. */
-const limit = 7 * 24 * 3_600_000;
+import type { OpenImage } from './drivers/driver.ts';
+import type { ForeignImage } from './drivers/image.ts';
+import { sourceDriver } from './drivers/index.ts';
+import { type BlockNode, fileNode, limit, toName } from './drivers/nodes.ts';
 
 /** A new image of this plugin's SR. It reads as its parent, or as zeros. */
 export interface EmptyImage {
@@ -29,17 +26,7 @@ export interface Copying {
 
 /** Whether an image stores nothing itself. In other SRs, snapshots can be such images. False if unknown. */
 export function isEmptyImage({ file, format }: ForeignImage): boolean {
-  return formatDriver(format).isEmpty(realpathSync(file));
-}
-
-/** The options of QEMU's blockdev-add. */
-type BlockNode = Readonly<Record<string, unknown>>;
-
-/** An image as QEMU's tools open it: `whole` with its parents, and `alone` without them. */
-export interface OpenImage extends Disposable {
-  readonly file: string;
-  readonly whole: BlockNode;
-  readonly alone: BlockNode;
+  return sourceDriver(format).isEmpty?.(realpathSync(file)) ?? false;
 }
 
 /**
@@ -66,17 +53,18 @@ export async function copyImage(
 }
 
 /**
- * Compares the data that an image stores itself with its copy.
+ * Compares the data that an image stores itself with its copy. An image with small units is compared with its parents.
  *
  * @throws PluginError `CopyDiffers`; as qemuImg.
  */
 export async function checkCopy(
-  { file: source, alone }: OpenImage,
+  { file: source, whole, alone, hasSmallUnits }: OpenImage,
   { file, format }: EmptyImage,
   { signal, report }: Copying,
 ): Promise<void> {
-  const copy = { driver: format, file: fileNode(file), ...(format === 'qcow2' ? { backing: null } : {}) };
-  const { exitCode } = await qemuImg(['compare', '-p', toName(alone), toName(copy)], file, {
+  const [original, parents] = hasSmallUnits ? [whole, {}] : [alone, { backing: null }];
+  const copy = { driver: format, file: fileNode(file), ...(format === 'qcow2' ? parents : {}) };
+  const { exitCode } = await qemuImg(['compare', '-p', toName(original), toName(copy)], file, {
     signal,
     timeout: limit,
     // 1: the images differ (qemu-img(1)).
@@ -117,74 +105,14 @@ export async function hasSameContent(
  * Opens an image to be copied.
  *
  * @param chain from the image to the root.
- * @throws PluginError `ImageDamaged`; as writeVhdView.
+ * @throws as the driver's open.
  */
-export async function openImage(chain: readonly ForeignImage[]): Promise<OpenImage> {
-  const [image, parent] = chain;
+export async function openImage([image, ...parents]: readonly ForeignImage[]): Promise<OpenImage> {
   if (image === undefined) throw new RangeError('There is no image to be copied.');
-  const { file, format } = image;
-  if (format === 'vhd' && parent === undefined && readVhdHeader(realpathSync(file)).maker !== 'tap') {
-    // Other programs than blktap write whole blocks, at offsets that a view cannot refer to. QEMU reads these images correctly.
-    const vpc = { driver: 'vpc', force_size_calc: 'current_size', file: fileNode(file) };
-    return { file, whole: vpc, alone: vpc, [Symbol.dispose]: () => undefined };
-  }
-  const view = format === 'vhd' ? await openView(chain, image) : undefined;
-  const data = view?.node ?? fileNode(file);
-  const close = (): void => view?.close();
-  if (format === 'raw') return { file, whole: data, alone: data, [Symbol.dispose]: close };
-  const node = { driver: 'qcow2', file: data };
-  if (format === 'qcow2' && statSync(file).isFile()) await requireWhole(file, { ...node, backing: null });
-  const backing = parent === undefined ? null : below(chain.slice(1));
-  return { file, whole: { ...node, backing }, alone: { ...node, backing: null }, [Symbol.dispose]: close };
+  return await sourceDriver(image.format).open([image, ...parents]);
 }
 
-/** Refuses a truncated qcow2 file. QEMU reads its missing part as zeros, so the copy would compare as equal. */
-async function requireWhole(file: string, alone: BlockNode): Promise<void> {
-  // Other findings, such as wrong reference counts, do not affect reads.
-  const options = { timeout: limit, expect: [0, 1, 2, 3], diesWithUs: true };
-  const { stderr } = await qemuImg(['check', toName(alone)], file, options);
-  if (!stderr.includes('exceeding the end of the file')) return;
-  throw new PluginError(
-    'ImageDamaged',
-    `The image ${file} refers to data beyond the end of its file. Copy it again from its origin, or restore it from a backup.`,
-  );
-}
-
-/** The parents of an image. They are given explicitly, so that QEMU does not follow the paths in the headers. */
-function below(chain: readonly ForeignImage[]): BlockNode | null {
-  const [image] = chain;
-  if (image === undefined) return null;
-  // A view is complete, so QEMU never reads from its parent. It only needs to know that there is one.
-  if (image.format === 'vhd') return { driver: 'null-co', size: Number(image.size), 'read-zeroes': true };
-  const backing = image.format === 'qcow2' ? { backing: below(chain.slice(1)) } : {};
-  return { driver: image.format, file: fileNode(image.file), ...backing };
-}
-
-/** Makes a qcow2 view of a VHD image for QEMU. Its tables are in an unlinked file, so a crash leaves no file behind. */
-async function openView(
-  chain: readonly ForeignImage[],
-  { file, size, used }: ForeignImage,
-): Promise<{ readonly node: BlockNode; close(): void }> {
-  const path = join(tmpdir(), `gfs2-sr-import-${crypto.randomUUID()}`);
-  const fd = openSync(path, 'wx+', 0o600);
-  try {
-    rmSync(path);
-    const found = statSync(file);
-    await writeVhdView(fd, chain, Number(size), found.isBlockDevice() ? Number(used) : found.size);
-  } catch (error) {
-    closeSync(fd);
-    throw error;
-  }
-  const backing = { driver: 'raw', file: fileNode(file) };
-  const node = { driver: 'qcow2', file: fileNode(`/proc/${process.pid}/fd/${fd}`), backing };
-  return { node, close: () => closeSync(fd) };
-}
-
-/** QEMU's options for a file or a block device. */
-export function fileNode(filename: string): BlockNode {
-  return { driver: statSync(filename).isBlockDevice() ? 'host_device' : 'file', filename };
-}
-
-function toName(node: BlockNode): string {
-  return `json:${JSON.stringify(node)}`;
+/** Describes the data that a copy of an image would have, without its parents. */
+export function copySourceOf(image: ForeignImage): CopySource {
+  return sourceDriver(image.format).copySource(image);
 }

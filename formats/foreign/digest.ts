@@ -3,8 +3,8 @@ import { createHash, hash } from 'node:crypto';
 import { statSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { eachExtent } from '../tools/allocation-map.ts';
-import { fileNode } from './copy.ts';
-import type { ForeignImage } from './image.ts';
+import { type ForeignImage, filesOf } from './drivers/image.ts';
+import { fileNode } from './drivers/nodes.ts';
 
 const blockSize = 1 << 20;
 
@@ -20,7 +20,7 @@ export class SourceDigests {
   async read(chain: readonly ForeignImage[], signal?: AbortSignal): Promise<string | undefined> {
     if (chain.some(({ file }) => statSync(file).isBlockDevice())) return undefined;
     const digests: string[] = [];
-    for (const { file } of chain) {
+    for (const file of chain.flatMap(filesOf)) {
       const digest = this.#digests.get(file) ?? digestFile(file, signal);
       this.#digests.set(file, digest);
       digests.push(await digest);

@@ -1,31 +1,30 @@
-/** Finds the disk images in a folder by their names. */
+/** Finds the disk images in a folder. */
 import { existsSync, readdirSync, realpathSync, type Stats, statSync } from 'node:fs';
 import { basename, dirname, extname, join, relative, resolve } from 'node:path';
 import { linkTarget } from '../../src/proc.ts';
+import { messageOf } from '../../src/text/error-message.ts';
 import { isUuid } from '../../src/uuid.ts';
 import { formatOfName } from '../chain/index.ts';
-import type { ImageFormat } from '../index.ts';
 import { findDataFile } from '../qcow2/header.ts';
-import type { UnknownImage } from './image.ts';
-import { readSignature } from './signature.ts';
+import type { NamedFiles } from './drivers/driver.ts';
+import type { SourceFormat, UnknownImage } from './drivers/image.ts';
+import { sourceDriver } from './drivers/index.ts';
+import { readContent } from './drivers/signature.ts';
+import { type Identity, identify, isSideFile } from './identify.ts';
 
-/** Other files of SRs: records of changed blocks and of garbage collection. */
-const noImages = ['.cbtlog', '.log'];
-/** Extensions of disks in other formats. Any other file of at least `smallestDisk` bytes may be a disk, too. */
-const otherFormats = ['.ova', '.qcow', '.qed', '.vdi', '.vhdx', '.vmdk', '.xva'];
-const smallestDisk = 1 << 20;
 /** How many levels of folders are searched. */
 const deepest = 4;
 
-/** An image that was found by its name. */
-export interface ImageFile {
+/** A file with an image. Its header is not checked yet. */
+export interface ImageFile extends Omit<Extract<Identity, { kind: 'image' }>, 'kind'> {
   readonly name: string;
   readonly path: string;
-  readonly format: ImageFormat;
+  /** The files that may be its parent, with resolved links; see SourceDriver.listNamed. */
+  readonly namedParents?: readonly string[];
 }
 
 /**
- * Lists the images in a folder, or one folder deeper if it has none itself.
+ * Lists the images in a folder. Also lists those one folder deeper, unless the folder has files with the names of an SR's images.
  *
  * @returns `unknown` includes other folders with images.
  * @throws the filesystem's errors.
@@ -39,44 +38,93 @@ export function listImageFiles(folder: string): {
   const folders = listFolders(folder, deepest);
   const deeper = folders.filter(({ files }) => files?.some(mayBeDisk));
   const isTaken = (path: string): boolean => !hasOwn && dirname(path) === folder;
-  const [taken, left] = [
-    deeper.filter(({ path }) => isTaken(path)),
-    deeper.filter(({ path }) => !isTaken(path)),
-  ];
   // Sorted, because a snapshot belongs to the first disk on it. Every import must choose the same disk.
-  const paths = [...own, ...taken.flatMap(({ files }) => files ?? [])].toSorted();
-  const owners = new Map(paths.flatMap((path) => dataFileOf(path) ?? []));
+  const paths = [
+    ...own,
+    ...deeper.flatMap(({ path, files = [] }) => (isTaken(path) ? files : [])),
+  ].toSorted();
+  const files = paths.map(readFile).filter(({ identity }) => identity.kind !== 'other');
+  const extents = new Set(files.flatMap(({ named }) => named.extents));
+  const disks = files.filter(({ path }) => !extents.has(resolveLinks(path)) && !isReadCache(path));
+  const diskPaths = disks.map(({ path }) => path);
+  const owners = new Map(disks.flatMap(({ path, identity }) => dataFileOf(path, identity)));
   const images: ImageFile[] = [];
-  const unknown: UnknownImage[] = left.map(({ path }) => ({
-    name: relative(folder, path),
-    why: 'it is a folder with images, too; import them by its path',
-  }));
-  for (const { path } of folders.filter(({ files }) => files === undefined)) {
-    unknown.push({
-      name: relative(folder, path),
-      why: 'it is a folder that is too deep to be searched; import it by its path',
-    });
+  const unknown: UnknownImage[] = [];
+  for (const { path, files: found } of folders) {
+    const name = relative(folder, path);
+    if (found === undefined) {
+      unknown.push({ name, why: 'it is a folder that is too deep to be searched; import it by its path' });
+    } else if (!isTaken(path) && deeper.some((each) => each.path === path)) {
+      unknown.push({ name, why: 'it is a folder with images, too; import them by its path' });
+    }
   }
-  for (const path of paths) {
-    const format = formatOfName(path);
+  for (const { path, identity, named } of disks) {
     const owner = owners.get(path);
-    const found = findFile(path);
-    const refuse = (why: string): unknown => unknown.push({ name: basename(path), why });
-    if (owner !== undefined) refuse(`it has the data of ${owner}`);
-    else if (format !== undefined && found !== undefined) {
-      images.push({ name: nameOf(folder, path, paths), path, format });
-    } else if (found === undefined) {
-      if (mayBeDisk(path)) refuse(whyMissing(path));
-    } else if (mayBeDisk(path) || (found.size >= smallestDisk && !isNoImage(path))) {
-      const isUnknown = otherFormats.includes(extname(path).toLowerCase());
-      refuse(
-        isUnknown
-          ? 'its format is neither vhd, qcow2 nor raw'
-          : 'its name ends in no format (.vhd, .qcow2, .raw)',
-      );
+    if (owner !== undefined) unknown.push({ name: basename(path), why: `it has the data of ${owner}` });
+    else if (identity.kind === 'refused') unknown.push({ name: basename(path), why: identity.why });
+    else if (identity.kind === 'image') {
+      images.push({ ...identity, name: nameOf(folder, path, diskPaths), path, namedParents: named.parents });
     }
   }
   return { images, unknown };
+}
+
+const noFiles: NamedFiles = { extents: [], parents: [] };
+
+function readFile(path: string): {
+  readonly path: string;
+  readonly identity: Identity;
+  readonly named: NamedFiles;
+} {
+  const identity = readIdentity(path);
+  // A header that a guest may have written must not hide other disks.
+  const isTrusted = identity.kind === 'image' && identity.isNamedRaw !== true;
+  return { path, identity, named: isTrusted ? readNamed(path, identity.format) : noFiles };
+}
+
+function readIdentity(path: string): Identity {
+  if (isSideFile(path)) return { kind: 'other' };
+  const found = findFile(path);
+  // A broken link may lead to a filesystem that is not mounted.
+  if (found === undefined) return { kind: 'refused', why: whyMissing(path) };
+  const isDevice = found.isBlockDevice();
+  if (!found.isFile() && !isDevice) {
+    const isNamed = identify({ path, isDevice, size: 0, content: undefined }).kind !== 'other';
+    const why = `it leads to ${resolveLinks(path)}, which is no file. Copy that into one`;
+    return isNamed ? { kind: 'refused', why } : { kind: 'other' };
+  }
+  try {
+    return identify({ path, isDevice, size: found.size, content: readContent(path) });
+  } catch (error) {
+    return { kind: 'refused', why: `it cannot be read (${messageOf(error)}). Check its storage` };
+  }
+}
+
+function readNamed(path: string, format: SourceFormat): NamedFiles {
+  try {
+    const file = realpathSync(path);
+    const { extents, parents } = sourceDriver(format).listNamed?.(file) ?? noFiles;
+    const others = (paths: readonly string[]): readonly string[] =>
+      paths.map(resolveLinks).filter((each) => each !== file);
+    return { extents: others(extents), parents: others(parents) };
+  } catch {
+    // The driver reports this error when it describes the image.
+    return noFiles;
+  }
+}
+
+function resolveLinks(path: string): string {
+  return existsSync(path) ? realpathSync(path) : path;
+}
+
+/** VMware's read cache keeps the hashes of `NAME.vmdk` in a disk of its own. */
+function isReadCache(path: string): boolean {
+  return path.endsWith('-digest.vmdk') && existsSync(path.replace(/-digest\.vmdk$/, '.vmdk'));
+}
+
+function mayBeDisk(path: string): boolean {
+  const identity = readIdentity(path);
+  return identity.kind === 'image' || (identity.kind === 'refused' && identity.isUnlikely !== true);
 }
 
 function whyMissing(path: string): string {
@@ -127,35 +175,18 @@ function isFolder(path: string): boolean {
   return findFile(path)?.isDirectory() === true;
 }
 
-function isNamedAsDisk(path: string): boolean {
-  return hasFormat(path) || [...otherFormats, '.img'].includes(extname(path).toLowerCase());
-}
-
-function isNoImage(path: string): boolean {
-  return noImages.includes(extname(path).toLowerCase());
-}
-
-/** Whether a file may be a disk. A broken link counts, because it may lead to a filesystem that is not mounted. */
-function mayBeDisk(path: string): boolean {
-  if (isNoImage(path)) return false;
-  const found = findFile(path);
-  if (isNamedAsDisk(path) || found === undefined || found.isBlockDevice()) return true;
-  if (!found.isFile()) return false;
-  return (extname(path) === '' && found.size >= smallestDisk) || readSignature(path) !== undefined;
-}
-
-/** The shortest unique name of a file: without its extension, with it, or with its folder. A uuid always stands alone. */
+/** The shortest unique name of a file: without its extension, with it, or with its folder. The uuid of an SR's image stands alone. */
 function nameOf(folder: string, path: string, paths: readonly string[]): string {
   const isOnly = (nameIt: (each: string) => string): boolean =>
     paths.every((each) => each === path || nameIt(each) !== nameIt(path));
   const stem = (each: string): string => basename(each, extname(each));
-  if (isUuid(stem(path)) || isOnly(stem)) return stem(path);
+  if (isUuid(stem(path)) ? hasFormat(path) : isOnly(stem)) return stem(path);
   return isOnly((each) => basename(each)) ? basename(path) : relative(folder, path);
 }
 
-/** The external data file of a qcow2 image, with the name of that image. Undefined if the image has its data itself. */
-function dataFileOf(path: string): readonly [readonly [string, string]] | undefined {
-  const name =
-    formatOfName(path) === 'qcow2' && existsSync(path) ? findDataFile(realpathSync(path)) : undefined;
-  return name === undefined ? undefined : [[resolve(dirname(path), name), basename(path)]];
+/** The external data file of a qcow2 image, with the name of that image. None if the image has its data itself. */
+function dataFileOf(path: string, identity: Identity): readonly (readonly [string, string])[] {
+  const isQcow2 = identity.kind === 'image' && identity.format === 'qcow2' && identity.isNamedRaw !== true;
+  const name = isQcow2 ? findDataFile(realpathSync(path)) : undefined;
+  return name === undefined ? [] : [[resolve(dirname(path), name), basename(path)]];
 }

@@ -3,23 +3,23 @@ import { realpathSync, statSync } from 'node:fs';
 import { basename, dirname, isAbsolute } from 'node:path';
 import { listFolder, listProcesses, programName, readText, writableFiles } from '../../src/proc.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
+import { type ForeignImage, type ForeignImages, filesOf } from './drivers/image.ts';
 import { findInFolder } from './folder.ts';
-import type { ForeignImage, ForeignImages } from './image.ts';
 import { type Activation, findInVolumeGroup, whileActive } from './volume-group.ts';
 
 export {
   type Copying,
   checkCopy,
   copyImage,
+  copySourceOf,
   type EmptyImage,
   hasSameContent,
   isEmptyImage,
-  type OpenImage,
   openImage,
 } from './copy.ts';
-export { copySourceOf } from './data-size.ts';
 export { SourceDigests } from './digest.ts';
-export { type ForeignImage, type ForeignImages, nameOfImage } from './image.ts';
+export type { OpenImage } from './drivers/driver.ts';
+export { type ForeignImage, type ForeignImages, filesOf, nameOfImage } from './drivers/image.ts';
 export { SourceStates, waitForNewTimestamps } from './state.ts';
 export type { Activation } from './volume-group.ts';
 
@@ -62,6 +62,12 @@ export function openPlace(named: string): ForeignPlace {
   if (found?.isFile() === true) {
     throw new PluginError('NoSuchPlace', `${named} is a file. Name its folder: ${dirname(named)}.`);
   }
+  if (found?.isBlockDevice() === true) {
+    throw new PluginError(
+      'NoSuchPlace',
+      `${named} is a block device. If it has a qcow2 image, make a link to it in an empty folder (ln -s), and name that folder.`,
+    );
+  }
   const group = basename(named);
   if (!isFolder && !/^[\w+.][\w+.-]*$/.test(named.replace(/^\/dev\//, ''))) {
     throw new PluginError(
@@ -90,7 +96,7 @@ export function openPlace(named: string): ForeignPlace {
  */
 export function findWriters(images: readonly ForeignImage[]): ReadonlyMap<string, string> {
   const paths = new Map(
-    images.flatMap(({ file }) => {
+    images.flatMap(filesOf).flatMap((file) => {
       // An inactive logical volume has no device file, so this host cannot write to it.
       const isThere = statSync(file, { throwIfNoEntry: false }) !== undefined;
       return isThere ? [[realpathSync(file), file] as const] : [];

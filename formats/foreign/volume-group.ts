@@ -13,7 +13,7 @@ import { messageOf } from '../../src/text/error-message.ts';
 import { type Qcow2Header, readQcow2Header } from '../qcow2/header.ts';
 import { scanVhds } from '../vhd/scan.ts';
 import { findMissingVhdUtil } from '../vhd/vhd-util.ts';
-import type { ForeignImage, ForeignImages, UnknownImage } from './image.ts';
+import type { ForeignImage, ForeignImages, UnknownImage } from './drivers/image.ts';
 
 /** Prefixes of the names of such volumes. */
 const vhdPrefix = 'VHD-';

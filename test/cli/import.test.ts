@@ -17,7 +17,6 @@ import { fileURLToPath } from 'node:url';
 import { describe, expect, it } from 'vitest';
 import type { Volume } from '../../src/smapi/interface.ts';
 import { serveFakePool } from '../pool/fake-pool.ts';
-import { gfs2Sr } from '../support/command-line.ts';
 import { checkConsistent } from '../support/consistency.ts';
 import { read } from '../support/disk.ts';
 import { forgetBackingFormat } from '../support/qcow2-options.ts';
@@ -25,37 +24,10 @@ import { mountSmallStorage } from '../support/small-storage.ts';
 import { fillVhd, hasBlktap, needsBlktap, readVhd } from '../support/vhd.ts';
 import { makeVhd } from '../support/vhd-image.ts';
 import { VolumeHost } from '../support/volume-host.ts';
-import type { Ended } from '../support/xapi.ts';
 import { makeVolumeGroup } from './fake-volume-group.ts';
+import { importFrom, makeHost, volumesOf } from './import-host.ts';
 
 const MiB = 1 << 20;
-
-/** A host with an SR, and a folder as a file SR leaves it. */
-async function makeHost(): Promise<{ readonly host: VolumeHost; readonly folder: string }> {
-  const host = new VolumeHost();
-  await host.makeSr();
-  const folder = join(host.folder, 'old');
-  mkdirSync(folder);
-  return { host, folder };
-}
-
-function importFrom(
-  host: VolumeHost,
-  folder: string,
-  words: readonly string[] = ['--yes'],
-  environment: Readonly<Record<string, string>> = {},
-): Promise<Ended> {
-  return gfs2Sr(['sr', 'import', folder, '--to', host.uuid, ...words], {
-    ...host.environment,
-    ...environment,
-  });
-}
-
-/** The volumes of the SR by their names; without xapi those are the names of the images. */
-async function volumesOf(host: VolumeHost): Promise<ReadonlyMap<string, Volume>> {
-  const volumes = await host.call('SR.ls', { sr: host.uuid });
-  return new Map(volumes.map((volume) => [volume.name, volume]));
-}
 
 function qemuIo(image: string, ...commands: readonly string[]): void {
   execFileSync('qemu-io', ['-f', 'qcow2', ...commands.flatMap((each) => ['-c', each]), image]);
@@ -296,9 +268,6 @@ it('what cannot be taken is named with the reason, and the rest is imported', as
   rmSync(join(folder, `${root}.qcow2`));
   writeFileSync(join(folder, 'other.vmdk'), 'KDMV');
   writeFileSync(join(folder, 'empty.vhd'), '');
-  execFileSync('qemu-img', ['create', '-q', '-f', 'vpc', '-o', 'subformat=fixed', 'fixed.vhd', '1M'], {
-    cwd: folder,
-  });
   writeFileSync(join(folder, 'misnamed.raw'), readFileSync(join(folder, `${middle}.qcow2`)));
   symlinkSync('link.qcow2', join(folder, 'link.qcow2'));
   symlinkSync('/dev/null', join(folder, 'device.raw'));
@@ -307,9 +276,8 @@ it('what cannot be taken is named with the reason, and the rest is imported', as
   const { exitCode, stdout } = await importFrom(host, folder);
   expect(exitCode).toBe(1);
   expect(stdout).toMatch(new RegExp(`^${middle} .*the image ${root}, on which it builds, is missing$`, 'm'));
-  expect(stdout).toMatch(/^other\.vmdk .*neither vhd, qcow2 nor raw$/m);
+  expect(stdout).toMatch(/^other\.vmdk .*is truncated/m);
   expect(stdout).toMatch(/^empty\.vhd .*no VHD footer/m);
-  expect(stdout).toMatch(/^fixed\.vhd .*of a fixed size/m);
   expect(stdout).toMatch(/^misnamed\.raw .*its name says raw, and its content qcow2/m);
   expect(stdout).toMatch(/^link\.qcow2 .*it is a link to link\.qcow2, which is missing$/m);
   expect(stdout).toMatch(/^device\.raw .*no file/m);
@@ -407,8 +375,8 @@ it('names all that may be a disk and was not imported', async () => {
   const { exitCode, stdout } = await importFrom(host, folder);
   expect(exitCode).toBe(1);
   const named = Array.from(stdout.matchAll(/^ {2}(\S+): /gm), ([, name]) => name);
-  expect(named.sort()).toEqual(['1/2/3/4/5', 'cut', 'links/other', 'more', 'plain', 'short', 'small']);
-  expect([...(await volumesOf(host)).keys()]).toEqual(['own']);
+  expect(named.sort()).toEqual(['1/2/3/4/5', 'cut', 'links/other', 'more', 'plain', 'short']);
+  expect([...(await volumesOf(host)).keys()].sort()).toEqual(['own', 'small']);
 });
 
 it('what changes on the old SR during an import is named, and comes with the next one', async () => {

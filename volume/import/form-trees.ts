@@ -192,8 +192,10 @@ function formTree(
  * The key of the volume for an image. It is always the same, so that a second import finds the volume. It differs from the uuid of the old
  * disk, because xapi still has that disk in the old SR.
  */
-function keyOf(sr: string, { name, file }: ForeignImage): string {
-  const digits = hash('sha256', `import into ${sr} of ${isUuid(name) ? name.toLowerCase() : file}`);
+function keyOf(sr: string, { name, file, isNamedRaw }: ForeignImage): string {
+  const source = isUuid(name) ? name.toLowerCase() : file;
+  // Earlier versions imported the container itself as a raw disk. Their volume must not count as this disk.
+  const digits = hash('sha256', `import into ${sr} of ${isNamedRaw ? 'the disk in ' : ''}${source}`);
   // Version 8 is for custom uuids (RFC 9562).
   const parts = [
     digits.slice(0, 8),

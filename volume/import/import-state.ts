@@ -1,7 +1,12 @@
 /** Compares an imported disk with its source on the old SR. */
 
 import { statSync } from 'node:fs';
-import { hasSameContent, type SourceDigests, waitForNewTimestamps } from '../../formats/foreign/index.ts';
+import {
+  filesOf,
+  hasSameContent,
+  type SourceDigests,
+  waitForNewTimestamps,
+} from '../../formats/foreign/index.ts';
 import { log } from '../../src/posix/log.ts';
 import { messageOf } from '../../src/text/error-message.ts';
 import type { AttachedSr } from '../attached/attached.ts';
@@ -96,7 +101,7 @@ function isOlder(volume: NewVolume, files: readonly string[]): boolean {
 
 /** Undefined for logical volumes, because they have no such time. */
 function lastWrite({ chain }: NewVolume): number | undefined {
-  const found = chain.map(({ file }) => statSync(file));
+  const found = chain.flatMap(filesOf).map((file) => statSync(file));
   return found.some((each) => each.isBlockDevice())
     ? undefined
     : Math.max(...found.map(({ mtimeMs }) => mtimeMs));

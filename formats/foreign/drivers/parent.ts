@@ -1,11 +1,14 @@
 /** Finds the parent of an image by the names in its header. */
 import { existsSync, realpathSync, statSync } from 'node:fs';
 import { basename, dirname, extname, join, resolve } from 'node:path';
-import { isUuid } from '../../src/uuid.ts';
-import { formatOfName } from '../chain/index.ts';
-import type { Backing } from '../driver/index.ts';
-import { formatDriver, type ImageFormat, isImageFormat } from '../index.ts';
-import { readVhdHeader, type VhdHeader } from '../vhd/header.ts';
+import { isUuid } from '../../../src/uuid.ts';
+import { formatOfName } from '../../chain/index.ts';
+import type { Backing } from '../../driver/index.ts';
+import { formatDriver, type ImageFormat, isImageFormat } from '../../index.ts';
+import { readVhdHeader, type VhdHeader } from '../../vhd/header.ts';
+import type { Description } from './driver.ts';
+import { readFixedFooter } from './fixed-footer.ts';
+import { readContent } from './signature.ts';
 
 /**
  * Finds the file of a parent.
@@ -57,21 +60,32 @@ export function findVhdParent(
 /** Whether a VHD has a uuid. True for unreadable files, because the error is reported when the file itself is read. */
 function isVhd(file: string, uuid: string): boolean {
   try {
-    return readVhdHeader(file).uuid === uuid;
+    return (readFixedFooter(file) ?? readVhdHeader(file)).uuid === uuid;
   } catch {
     return true;
   }
 }
 
 /**
- * The format of a parent, by its name or by the child's header. Its content is no evidence, because a guest may have written it.
- *
  * @param file the result of findParent.
+ * @param stated the parent's format in the child's header.
  * @throws Error whose message is a part of a sentence.
  */
-export function formatOfParent(file: string, child: ImageFormat, stated: string | undefined): ImageFormat {
+export function describeParent(
+  file: string,
+  child: ImageFormat,
+  stated: string | undefined,
+): Description['parent'] {
+  if (!existsSync(file)) return { file, format: undefined };
+  const format = formatOfParent(file, child, stated);
+  return { file, format: format === 'vhd' && readFixedFooter(file) !== undefined ? 'fixed vhd' : format };
+}
+
+/** The format of a parent, by its name or by the child's header. Its content is no evidence, because a guest may have written it. */
+function formatOfParent(file: string, child: ImageFormat, stated: string | undefined): ImageFormat {
   const format = formatOfName(file) ?? stated;
-  if (!isImageFormat(format)) {
+  const isInDoubt = stated === undefined && format === 'raw' && statSync(file).isFile() && readContent(file);
+  if (!isImageFormat(format) || isInDoubt) {
     const why = stated === undefined ? 'it does not say' : `it says ${JSON.stringify(stated)}`;
     throw new Error(
       `the format of ${file}, on which it builds, is unknown (${why}); state it by qemu-img rebase -u -F`,

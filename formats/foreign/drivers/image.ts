@@ -1,14 +1,28 @@
 import { basename, extname } from 'node:path';
-import { isUuid } from '../../src/uuid.ts';
-import type { ImageFormat } from '../index.ts';
+import { isUuid } from '../../../src/uuid.ts';
+import type { ImageFormat } from '../../index.ts';
 
-/** An image of another storage repository. */
+/** The formats that an import reads. */
+export type SourceFormat = ImageFormat | 'fixed vhd' | 'vhdx' | 'vmdk';
+
+/** A part of a disk that is in a file of its own (vmdk). */
+export interface Extent {
+  /** With resolved links. */
+  readonly file: string;
+  /** Whether the file has tables. Otherwise, it has the bytes of the disk from `offset`. */
+  readonly isSparse: boolean;
+  readonly offset: number;
+  /** Bytes of the disk. */
+  readonly length: number;
+}
+
+/** An image of another storage repository, or of another hypervisor. */
 export interface ForeignImage {
   /** The name of its file without the extension, or of its logical volume without the prefix. In an SR, this is the uuid of its disk. */
   readonly name: string;
   /** The path of its file with resolved links, or of its logical volume. It is unique. */
   readonly file: string;
-  readonly format: ImageFormat;
+  readonly format: SourceFormat;
   /** Bytes of its disk. */
   readonly size: bigint;
   /** Bytes that the image takes on its storage. */
@@ -21,6 +35,17 @@ export interface ForeignImage {
   readonly state?: string;
   /** The number of snapshots inside the image (qcow2). They are not imported. */
   readonly innerSnapshots?: number;
+  /** The checked extents, in the order of the disk. */
+  readonly extents?: readonly Extent[];
+  /** Whether its name says raw, and its content another format. */
+  readonly isNamedRaw?: boolean;
+  /** How the image is read if its name and its content disagree, as the end of a sentence. */
+  readonly note?: string;
+}
+
+/** All files of an image, without those of its parents. */
+export function filesOf({ file, extents = [] }: Pick<ForeignImage, 'file' | 'extents'>): readonly string[] {
+  return [...new Set([file, ...extents.map((extent) => extent.file)])];
 }
 
 /** A file or volume that cannot be imported. */

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { makeVhd } from '../../test/support/vhd-image.ts';
+import { makeVhd } from '../../../test/support/vhd-image.ts';
 import { findVhdParent } from './parent.ts';
 
 it.each(['base.vhd', '/mnt/elsewhere/base.vhd', 'C:\\Virtual Machines\\base.vhd', '..\\disks\\base.vhd'])(
