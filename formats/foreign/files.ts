@@ -10,7 +10,7 @@ import type { NamedFiles } from './drivers/driver.ts';
 import type { SourceFormat, UnknownImage } from './drivers/image.ts';
 import { sourceDriver } from './drivers/index.ts';
 import { readContent } from './drivers/signature.ts';
-import { type Identity, identify, isSideFile } from './identify.ts';
+import { type Identity, identify, isNamedAsDisk, isSideFile } from './identify.ts';
 
 /** How many levels of folders are searched. */
 const deepest = 4;
@@ -89,9 +89,8 @@ function readIdentity(path: string): Identity {
   if (found === undefined) return { kind: 'refused', why: whyMissing(path) };
   const isDevice = found.isBlockDevice();
   if (!found.isFile() && !isDevice) {
-    const isNamed = identify({ path, isDevice, size: 0, content: undefined }).kind !== 'other';
     const why = `it leads to ${resolveLinks(path)}, which is no file. Copy that into one`;
-    return isNamed ? { kind: 'refused', why } : { kind: 'other' };
+    return isNamedAsDisk(path) ? { kind: 'refused', why } : { kind: 'other' };
   }
   try {
     return identify({ path, isDevice, size: found.size, content: readContent(path) });
@@ -152,7 +151,7 @@ function listFiles(folder: string): readonly string[] {
     const path = join(folder, entry.name);
     const isFile = entry.isFile() || entry.isBlockDevice() || (entry.isSymbolicLink() && !isFolder(path));
     // Tools keep other hidden files here.
-    const isHidden = entry.name.startsWith('._') || (entry.name.startsWith('.') && !hasFormat(path));
+    const isHidden = entry.name.startsWith('._') || (entry.name.startsWith('.') && !isNamedAsDisk(path));
     return isFile && !isHidden ? [path] : [];
   });
 }

@@ -15,7 +15,7 @@ import {
 import { sourceDriver } from './drivers/index.ts';
 import { findInside } from './drivers/inside.ts';
 import { type ImageFile, listImageFiles } from './files.ts';
-import { ifRaw } from './identify.ts';
+import { ifRaw, mayBeRaw } from './identify.ts';
 import { stateOfFiles } from './state.ts';
 
 /** A file that must still be read. */
@@ -150,7 +150,7 @@ function describe(
   const { parent, isHidden, ...described } = sourceDriver(format).describe({ path, file, folder });
   const files = filesOf({ file, ...described });
   // A guest could otherwise read the disks of other VMs, by a header that it writes to its raw disk.
-  if (isNamedRaw && (parent !== undefined || files.length > 1)) {
+  if (isStated !== true && mayBeRaw(path) && (parent !== undefined || files.length > 1)) {
     throw new Error(`it names other files. Rename it to .${format} if it is such an image`);
   }
   // The images of SRs and of libvirt can have parents elsewhere. That needs more evidence of the format than the content.

@@ -48,6 +48,15 @@ export function isSideFile(path: string): boolean {
   return sideFiles.test(path);
 }
 
+export function isNamedAsDisk(path: string): boolean {
+  return diskNames.test(path);
+}
+
+/** Whether raw disks commonly have such a name. */
+export function mayBeRaw(path: string): boolean {
+  return ['.raw', '.img', ''].includes(extname(path).toLowerCase());
+}
+
 export function identify(facts: FileFacts): Identity {
   const { path, content, isDevice } = facts;
   const named = formatOfName(path);
@@ -89,7 +98,7 @@ function identifyUnreadable({ path, size, content }: FileFacts): Identity {
   if (/-ctk\.vmdk$/i.test(path)) return { kind: 'other' };
   const other = content !== undefined && 'advice' in content ? content : undefined;
   const isBig = size >= smallestDisk;
-  const isLikely = other?.isDisk === true || diskNames.test(path) || (isBig && extname(path) === '');
+  const isLikely = other?.isDisk === true || isNamedAsDisk(path) || (isBig && extname(path) === '');
   if (!isLikely && !isBig) return { kind: 'other' };
   const why =
     other === undefined

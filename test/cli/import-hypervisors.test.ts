@@ -221,7 +221,7 @@ it('refuses extents and parents outside of the folder', async () => {
   convert('../base.vmdk', 'vmdk');
   run('qemu-img', 'create', '-f', 'vmdk', '-F', 'vmdk', '-b', '../base.vmdk', 'child.vmdk');
   convert('../base.qcow2', 'qcow2');
-  for (const name of ['guest.raw', 'guest.img'])
+  for (const name of ['guest.raw', 'guest.img', 'other.disk'])
     run('qemu-img', 'create', '-f', 'qcow2', '-F', 'qcow2', '-b', '../base.qcow2', name);
   patch(convert('hollow.vmdk', 'vmdk'), (bytes) => bytes.fill(0, 12, 20));
   await source.expectRefused({
@@ -230,7 +230,8 @@ it('refuses extents and parents outside of the folder', async () => {
     'missing.vmdk': '"gone-flat.vmdk" is missing',
     'child.vmdk': 'its parent "../base.vmdk" is outside of',
     'guest.raw': 'it names other files',
-    'guest.img': 'is outside of',
+    'guest.img': 'it names other files',
+    'other.disk': 'is outside of',
     'hollow.vmdk': 'no valid header',
   });
   await source.expectDisks({});
@@ -270,6 +271,11 @@ it('refuses damaged and incomplete disks of VMware, and their older states', asy
   convert('base.vmdk', 'vmdk');
   run('qemu-img', 'create', '-f', 'vmdk', '-F', 'vmdk', '-b', 'base.vmdk', 'child.vmdk');
   run('qemu-io', '-f', 'vmdk', '-c', 'write 0 512', 'base.vmdk');
+  write('long-flat.vmdk', data);
+  write('long.vmdk', descriptor([`RW ${sectors} VMFS "long-flat.vmdk"`]));
+  write('short-delta.vmdk', deltaExtent(MiB, new Map()));
+  const onLong = { parentCID: 'a', parentFileNameHint: '"long.vmdk"' };
+  write('short.vmdk', descriptor(['RW 2048 VMFSSPARSE "short-delta.vmdk"'], onLong));
   convert('good.vmdk', 'vmdk', 'subformat=monolithicFlat');
   copyFileSync(at('good.vmdk'), at('good.vmdk.bak'));
   await source.expectRefused({
@@ -287,6 +293,8 @@ it('refuses damaged and incomplete disks of VMware, and their older states', asy
     'typo.vmdk': 'invalid line',
     'child.vmdk': 'was written after the snapshot',
     'base.vmdk': 'its newer data is in child.vmdk',
+    'short.vmdk': 'less data than its parent',
+    'long.vmdk': 'its newer data is in short.vmdk',
     'good.vmdk.bak': 'the same extents as good.vmdk',
   });
   await source.expectDisks({ good: data });

@@ -1,5 +1,6 @@
 /** Recognizes files by their content. A guest can write the same bytes to a raw disk; see identify.ts. */
 import { statSync } from 'node:fs';
+import { formatOfName } from '../../chain/index.ts';
 import { readAt, sector } from './bytes.ts';
 import { readFixedFooter } from './fixed-footer.ts';
 import type { SourceFormat } from './image.ts';
@@ -61,10 +62,11 @@ const signatures: readonly (readonly [at: number, bytes: string, Content])[] = [
 
 /** @param file a regular file or a block device. */
 export function readContent(file: string): Content | undefined {
-  // The footer comes first, because the start of such a file belongs to the guest.
-  if (readFixedFooter(file) !== undefined) return readable('fixed vhd');
   const start = readAt(file, 0, sector);
   const match = signatures.find(([at, bytes]) => start.toString('latin1', at, at + bytes.length) === bytes);
+  // The guest writes the start of a fixed VHD, and the end of other images. If both match, the name decides.
+  const isAsNamed = match !== undefined && 'format' in match[2] && match[2].format === formatOfName(file);
+  if (!isAsNamed && readFixedFooter(file) !== undefined) return readable('fixed vhd');
   if (match !== undefined) return match[2];
   const { size } = statSync(file);
   if (isSparseExtent(start)) return readable('vmdk');

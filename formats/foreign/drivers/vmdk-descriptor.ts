@@ -52,7 +52,7 @@ export function requireComplete({ values, extents, invalidLine }: Descriptor): v
     throw damaged(`its descriptor has the invalid line ${JSON.stringify(invalidLine.slice(0, 80))}`);
   }
   if (extents.length === 0) throw damaged('its descriptor lists no extents');
-  // The values of the disk's database follow the extents. Only split disks can lose extents unnoticed.
+  // The values of the disk's database follow the extents. A snapshot may have none, but its parent shows its size.
   const isSplit = /^(twoGb|2Gb)/i.test(values.get('createtype') ?? '');
   if (isSplit && !values.has('parentfilenamehint') && !values.keys().some((key) => key.startsWith('ddb.'))) {
     throw damaged('its descriptor is truncated');

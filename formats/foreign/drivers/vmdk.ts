@@ -8,7 +8,7 @@ import { ftruncateSync, statSync, writeFileSync } from 'node:fs';
 import { basename } from 'node:path';
 import { PluginError } from '../../../src/smapi/errors.ts';
 import { messageOf } from '../../../src/text/error-message.ts';
-import type { DataPart } from '../../tools/data-size.ts';
+import { type DataPart, sumOf } from '../../tools/data-size.ts';
 import { damaged, openToRead, pathOfFd, readAt, sector, wrongSectors } from './bytes.ts';
 import type { Description, SourceDriver, SourceFile } from './driver.ts';
 import type { Extent, ForeignImage } from './image.ts';
@@ -81,8 +81,7 @@ export const vmdkSource: SourceDriver = {
 
 function readDescriptor(file: string): { readonly descriptor: Descriptor; readonly isEmbedded: boolean } {
   const isEmbedded = isSparseExtent(readAt(file, 0, sector));
-  const bytes = isEmbedded ? readEmbeddedDescriptor(file) : readAt(file, 0, longestDescriptor);
-  const descriptor = parseDescriptor(bytes);
+  const descriptor = findDescriptor(file);
   if (descriptor !== undefined) return { descriptor, isEmbedded };
   if (isEmbedded) readSparseHeader(file);
   throw new Error(
@@ -130,14 +129,18 @@ function findExtent(source: SourceFile, { type, name, offset, length }: ExtentLi
 }
 
 /** VMware changes the content id (CID) of an image when it writes to it. A snapshot has the id that its parent had. */
-function findParent({ file, folder }: SourceFile, { values }: Descriptor): Description['parent'] {
+function findParent({ file, folder }: SourceFile, descriptor: Descriptor): Description['parent'] {
+  const { values } = descriptor;
   const name = values.get('parentfilenamehint');
   const id = Number.parseInt(values.get('parentcid') ?? 'ffffffff', 16);
   if (!name && id === noParent) return undefined;
   if (!name) throw new Error(`it is a snapshot that does not name its parent. ${cloneIt}`);
   const places = placesOfParent(file, name).map((place) => findInside(folder, place));
   const files = places.flatMap((place) => ('file' in place ? [place.file] : []));
-  const own = files.find((each) => idOf(each) === id);
+  const own = files.find((each) => idOf(findDescriptor(each)) === id);
+  if (own !== undefined && sizeOf(descriptor) < sizeOf(findDescriptor(own))) {
+    throw damaged('its descriptor lists less data than its parent has');
+  }
   if (own !== undefined) return { file: own, format: 'vmdk' };
   const [first = { fault: 'is missing' }] = places;
   const fault =
@@ -149,11 +152,18 @@ function findParent({ file, folder }: SourceFile, { values }: Descriptor): Descr
   );
 }
 
+function idOf(descriptor: Descriptor | undefined): number {
+  return Number.parseInt(descriptor?.values.get('cid') ?? '', 16);
+}
+
+function sizeOf(descriptor: Descriptor | undefined): number {
+  return sumOf(descriptor?.extents.map(({ length }) => length) ?? []);
+}
+
 /** Undefined for a file that is no VMDK image. */
-function idOf(file: string): number | undefined {
+function findDescriptor(file: string): Descriptor | undefined {
   const start = readAt(file, 0, longestDescriptor);
-  const id = parseDescriptor(isSparseExtent(start) ? readEmbeddedDescriptor(file) : start)?.values.get('cid');
-  return id === undefined ? undefined : Number.parseInt(id, 16);
+  return parseDescriptor(isSparseExtent(start) ? readEmbeddedDescriptor(file) : start);
 }
 
 /** The new descriptor names open files, because it cannot quote all characters of a path. */
