@@ -206,10 +206,14 @@ class Network implements CorosyncNetwork {
     return child;
   }
 
-  /** A command line that runs another one in a host, or the switch, and dies with this process. */
+  /**
+   * A command line that runs another one in a host, or the switch, and dies with this process. It has the priority of the monitor's unit,
+   * because other tests would otherwise delay heartbeats.
+   */
   #inside(place: number, command: string, args: readonly string[]): [string, string[]] {
     const target = `--target=${this.#places[place]?.pid}`;
-    return ['setpriv', ['--pdeathsig', 'KILL', 'nsenter', target, '--mount', '--net', command, ...args]];
+    const enter = ['nice', '-n', '-10', 'nsenter', target, '--mount', '--net'];
+    return ['setpriv', ['--pdeathsig', 'KILL', ...enter, command, ...args]];
   }
 
   async #configure(place: number, command: string): Promise<void> {

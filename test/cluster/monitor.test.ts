@@ -71,11 +71,11 @@ describe('hosts that share the LUNs of a real array, and a real corosync', () =>
     await vi.waitFor(async () => expect(await consensus()).toContain('= 10350'), 60_000);
     await network.cut(3);
     const waits = async () => String((await one.ask({ call: 'waits' })).value);
-    await vi.waitFor(
-      async () => expect(await waits()).toMatch(/silent for [5-9] s.* still write to the LUN/),
-      60_000,
-    );
-    expect(await three.ask('held')).toMatchObject({ value: [] });
+    // One late heartbeat suspends writes for a moment, so both must only hold together once.
+    await vi.waitFor(async () => {
+      expect(await three.ask('held')).toMatchObject({ value: [] });
+      expect(await waits()).toMatch(/silent for [5-9] s.* still write to the LUN/);
+    }, 60_000);
     await network.heal(3);
     await vi.waitFor(async () => expect(await waits()).toBe(''), 60_000);
     for (const host of hosts) expect(await host.ask('write 1')).toMatchObject(every);
