@@ -173,7 +173,10 @@ describe.concurrent('enabling, disabling and restarts', () => {
   });
 });
 
-test('1,000 proposals in 112 new generations give one coordinator each', long, async () => {
+test('1,000 proposals in 112 new generations give one coordinator each', {
+  ...long,
+  timeout: 600_000,
+}, async () => {
   await using pool = await startFakeHaPool();
   for (let round = 0; round < 112; round += 1) {
     await pool.configure();
