@@ -39,6 +39,8 @@ function leadsSurvivors(facts: Facts, fresh: readonly Witness[]): boolean {
   const { now, times, ring, self } = facts;
   const { present } = ring.quorum;
   if (fresh.length === 0) {
+    // This host is reset in any case, so it must not end the wait of others.
+    if (facts.luns.some(({ isReplaced }) => isReplaced)) return false;
     // Without the storage, only a majority continues. The ports of a switch return one after the other.
     const heard = [...present].filter((host) => host === self || ring.heard.includes(host));
     return (
