@@ -5,10 +5,9 @@ import type { ChangedBlocks, Handler } from '../../src/smapi/interface.ts';
 import { type AttachedSr, getAttached } from '../attached/attached.ts';
 import { addPart, addSet, blockSize, cut, emptySet, unpack } from '../cbt/bitmap.ts';
 import { type Content, changesUnknown, findDifferingImages, getContent, type Step } from '../cbt/changes.ts';
-import { addHeldBlocks } from '../cbt/held-blocks.ts';
+import { addChangedBlocks } from '../cbt/held-blocks.ts';
 import { checkImage } from '../images/chain.ts';
 import { ImageLocks } from '../images/lock.ts';
-import { imageFile } from '../layout/sr-folder.ts';
 import { readCatalog } from '../store/catalog.ts';
 
 /**
@@ -33,7 +32,7 @@ export const listChangedBlocks: Handler<'Volume.list_changed_blocks'> = async ({
 }) => {
   const attached = getAttached(sr);
   using locks = new ImageLocks(attached);
-  const { from, to, steps } = await readCatalog(attached, async ({ database }) => {
+  const { from, to, steps, base } = await readCatalog(attached, async ({ database }) => {
     const contents = { from: getContent(database, key), to: getContent(database, key2) };
     if (contents.from.volume?.readWrite === true) {
       throw changesUnknown(
@@ -41,15 +40,20 @@ export const listChangedBlocks: Handler<'Volume.list_changed_blocks'> = async ({
       );
     }
     const found = findDifferingImages(database, contents.from, contents.to);
-    await lockImages(attached, locks, contents, found);
-    return { ...contents, steps: found };
+    await lockImages(attached, locks, contents, found.steps);
+    return { ...contents, ...found };
   });
   waitsFor(`the storage of the SR in ${attached.path} to list the data of its images`, readingLimit);
   const size = Number(to.size);
   // All images share one set, because it takes 32 MiB for a disk of 16 TiB.
   const changed = emptySet(size);
   for (const content of [from, to]) addSet(changed, readRecorded(content));
-  for (const { image } of steps) await addHeldBlocks(changed, imageFile(attached.path, image), image.format);
+  await addChangedBlocks(
+    changed,
+    attached.path,
+    steps.map(({ image }) => image),
+    base,
+  );
   addPart(changed, { start: Number(from.size), length: size - Number(from.size) });
   return answer(changed, to.size, offset, BigInt(length));
 };

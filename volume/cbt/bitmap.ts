@@ -29,6 +29,20 @@ export function addPart(bitmap: Uint8Array, { start, length }: ByteRange): void 
   setRange(bitmap, Math.floor(start / blockSize), Math.min(end, bitmap.length * 8));
 }
 
+/** Removes the blocks that lie completely within a byte range. */
+export function removePart(bitmap: Uint8Array, { start, length }: ByteRange): void {
+  const end = Math.floor((start + length) / blockSize);
+  setRange(bitmap, Math.ceil(start / blockSize), Math.min(end, bitmap.length * 8), false);
+}
+
+/** Adds those blocks of another set that a byte range touches. */
+export function addPartOfSet(bitmap: Uint8Array, other: Uint8Array, { start, length }: ByteRange): void {
+  const end = Math.min(Math.ceil((start + length) / blockSize), other.length * 8);
+  for (let block = Math.floor(start / blockSize); block < end; block++) {
+    if (has(other, block)) setRange(bitmap, block, block + 1);
+  }
+}
+
 /** Adds the blocks of another set. Ignores blocks beyond the end of the first set. */
 export function addSet(bitmap: Uint8Array, other: Uint8Array): void {
   const length = Math.min(bitmap.length, other.length);
@@ -79,15 +93,16 @@ export function unpack(packed: Uint8Array): Uint8Array {
   return inflateSync(packed);
 }
 
-function setRange(bitmap: Uint8Array, first: number, end: number): void {
+function setRange(bitmap: Uint8Array, first: number, end: number, isIn = true): void {
   for (let block = first; block < end; ) {
     if ((block & 7) === 0 && end - block >= 8) {
       // Fill whole bytes for speed, because a disk of 16 TiB has 268 million blocks.
       const bytes = (end - block) >> 3;
-      bitmap.fill(0xff, block >> 3, (block >> 3) + bytes);
+      bitmap.fill(isIn ? 0xff : 0, block >> 3, (block >> 3) + bytes);
       block += bytes * 8;
     } else {
-      bitmap[block >> 3] = byteOf(bitmap, block >> 3) | (0x80 >> (block & 7));
+      const [byte, bit] = [byteOf(bitmap, block >> 3), 0x80 >> (block & 7)];
+      bitmap[block >> 3] = isIn ? byte | bit : byte & ~bit;
       block++;
     }
   }

@@ -61,11 +61,15 @@ export interface Step {
 
 /**
  * Finds the images in which two contents may differ. These are the images of both chains above their first common
- * image. Both contents are the same in all blocks that none of these images holds.
+ * image. Both contents are the same in all blocks that none of these images holds. `base` is the common chain.
  *
  * @throws NumberedError `ChangesUnknown` if they have no common image; PluginError `CatalogDamaged`.
  */
-export function findDifferingImages(database: CatalogReader, from: Content, to: Content): readonly Step[] {
+export function findDifferingImages(
+  database: CatalogReader,
+  from: Content,
+  to: Content,
+): { readonly steps: readonly Step[]; readonly base: readonly Image[] } {
   const one = listChain(database, from.image);
   const other = listChain(database, to.image);
   const common = one.findIndex(({ uuid }) => other.some((image) => image.uuid === uuid));
@@ -76,7 +80,7 @@ export function findDifferingImages(database: CatalogReader, from: Content, to: 
     );
   }
   const before = other.findIndex(({ uuid }) => uuid === fork.uuid);
-  return [...steps(one, common), ...steps(other, before)];
+  return { steps: [...steps(one, common), ...steps(other, before)], base: one.slice(common) };
 }
 
 function steps(chain: readonly Image[], count: number): readonly Step[] {

@@ -1,31 +1,39 @@
 import { formatDriver } from '../../formats/index.ts';
 import type { Image } from '../catalog/images.ts';
-import { addPart, emptySet } from './bitmap.ts';
+import { imageFile } from '../layout/sr-folder.ts';
+import { addPart, addPartOfSet, addSet, removePart } from './bitmap.ts';
 
 /**
- * Reads which blocks an image holds itself, including zeros. In all other blocks, it reads as its parent. The caller
- * has checked the image, and no process may write to it. Its ancestors are not opened.
+ * Adds the blocks in which images may differ from the content that they build on. Leaves out blocks that are zeros in both, because a
+ * guest trims all its free space, week after week. The caller has checked the images, and no process may write to them.
  *
- * @throws PluginError `ToolMissing`, `ToolTooOld`, `ImageToolFailed`.
+ * @param base the chain of that content, up to its root.
+ * @throws PluginError `ToolMissing`, `ToolTooOld`, `ImageToolFailed`. The set is unusable then.
  */
-export async function readHeldBlocks(
-  file: string,
-  { format, virtualSize }: Pick<Image, 'format' | 'virtualSize'>,
-): Promise<Uint8Array> {
-  const held = emptySet(Number(virtualSize));
-  await addHeldBlocks(held, file, format);
-  return held;
-}
-
-/**
- * Adds the blocks that an image holds itself to a set, without further memory.
- *
- * @throws as {@link readHeldBlocks}. The set is unusable then.
- */
-export async function addHeldBlocks(
-  bitmap: Uint8Array,
-  file: string,
-  format: Image['format'],
+export async function addChangedBlocks(
+  changed: Uint8Array,
+  folder: string,
+  images: readonly Image[],
+  base: readonly Image[],
 ): Promise<void> {
-  await formatDriver(format).eachHeld(file, (part) => addPart(bitmap, part));
+  let zeroed: Uint8Array | undefined;
+  for (const image of images) {
+    await formatDriver(image.format).eachHeld(imageFile(folder, image), (part) => {
+      if (part.isData) return addPart(changed, part);
+      zeroed ??= new Uint8Array(changed.length);
+      addPart(zeroed, part);
+    });
+  }
+  const open = zeroed;
+  if (open === undefined) return;
+  try {
+    for (const image of base) {
+      await formatDriver(image.format).eachHeld(imageFile(folder, image), (part) =>
+        part.isData ? addPartOfSet(changed, open, part) : removePart(open, part),
+      );
+    }
+  } catch {
+    // Without the base, each of these blocks may have had data.
+    addSet(changed, open);
+  }
 }

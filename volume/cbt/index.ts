@@ -17,12 +17,12 @@
 import { readingLimit } from '../../formats/tools/allocation-map.ts';
 import { waitsFor } from '../../src/call/deadline.ts';
 import { hasCbtMetadataOn, listCbtMetadataOn, moveCbtMetadata } from '../catalog/cbt-metadata.ts';
-import { type Image, isWritable } from '../catalog/images.ts';
-import type { CatalogWriter } from '../catalog/locked.ts';
+import { type Image, isWritable, listChain } from '../catalog/images.ts';
+import type { CatalogReader, CatalogWriter } from '../catalog/locked.ts';
 import { checkImage } from '../images/chain.ts';
 import { imageFile } from '../layout/sr-folder.ts';
-import { pack, unite, unpack } from './bitmap.ts';
-import { readHeldBlocks } from './held-blocks.ts';
+import { emptySet, pack, unite, unpack } from './bitmap.ts';
+import { addChangedBlocks } from './held-blocks.ts';
 
 /**
  * Prepares the merge of a frozen image with its only child. The content of the child stays.
@@ -44,7 +44,7 @@ export async function beforeMerge(
       `The image ${child.uuid} is still written, so it cannot be merged into an image by which snapshots are known.`,
     );
   }
-  const held = await readHeld(folder, child, parent);
+  const held = await readHeld(database, folder, child, parent);
   return () => moveAll(database, parent.uuid, child.uuid, held);
 }
 
@@ -59,23 +59,24 @@ export function afterMerge(database: CatalogWriter, child: string, merged: strin
 }
 
 /**
- * Reads which blocks an image holds itself, for {@link moveMetadataToParent}. No process may write to the image.
+ * Reads in which blocks an image may differ from its parent, for {@link moveMetadataToParent}. No process may write to the image.
  *
  * @throws as {@link beforeMerge}.
  */
 export async function readOwnBlocks(
+  database: CatalogReader,
   folder: string,
   image: Image,
   parent: Image | undefined,
 ): Promise<Uint8Array | undefined> {
   if (parent === undefined) return undefined;
-  return await readHeld(folder, image, parent);
+  return await readHeld(database, folder, image, parent);
 }
 
 /**
  * Moves the references from an image to its parent. Call this before the row of the image is removed.
  *
- * @param held the blocks that the image holds itself. Undefined if they are unknown.
+ * @param held the blocks in which the image may differ. Undefined if they are unknown.
  */
 export function moveMetadataToParent(
   database: CatalogWriter,
@@ -86,11 +87,18 @@ export function moveMetadataToParent(
   moveAll(database, image.uuid, parent, held ?? new Uint8Array());
 }
 
-async function readHeld(folder: string, image: Image, parent: Image): Promise<Uint8Array> {
+async function readHeld(
+  database: CatalogReader,
+  folder: string,
+  image: Image,
+  parent: Image,
+): Promise<Uint8Array> {
   const file = imageFile(folder, image);
   waitsFor(`the storage of the SR in ${folder} to list the data of the image ${file}`, readingLimit);
   checkImage(folder, image, parent);
-  return await readHeldBlocks(file, image);
+  const changed = emptySet(Number(image.virtualSize));
+  await addChangedBlocks(changed, folder, [image], listChain(database, parent));
+  return changed;
 }
 
 function moveAll(database: CatalogWriter, from: string, to: string | undefined, held: Uint8Array): void {

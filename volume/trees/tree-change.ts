@@ -260,7 +260,7 @@ async function prepareMetadataMoves(
     const file = imageFile(folder, image);
     try {
       const parent = image.parent === undefined ? undefined : findImage(database, image.parent);
-      const blocks = await readOwnBlocks(folder, image, parent);
+      const blocks = await readOwnBlocks(database, folder, image, parent);
       if (blocks !== undefined) held.set(image.uuid, blocks);
     } catch (error) {
       if (change.call === 'data_destroy') throw error;
