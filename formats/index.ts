@@ -4,7 +4,7 @@ import { qcow2Format } from './qcow2/driver.ts';
 import { rawFormat } from './raw/driver.ts';
 import { vhdFormat } from './vhd/driver.ts';
 
-export type { Backing, FormatDriver, HeldPart, ImageFaults, Inherited } from './driver/index.ts';
+export type { Backing, FormatDriver, HeldPart, ImageFaults, Inherited, StoredPart } from './driver/index.ts';
 
 const drivers = { raw: rawFormat, qcow2: qcow2Format, vhd: vhdFormat } as const satisfies Readonly<
   Record<string, FormatDriver>

@@ -30,6 +30,16 @@ export interface HeldPart {
   readonly isData: boolean;
 }
 
+/** A part of an image's file that has a place for a part of the disk. */
+export interface StoredPart {
+  /** Bytes from the file's start. */
+  readonly offset: number;
+  /** Bytes. */
+  readonly length: number;
+  /** False if the disk never reads this part of the file, or if it is a hole. */
+  readonly isData: boolean;
+}
+
 /** File descriptors that a tool inherits. They keep its images locked until it exits, even if this process dies first. */
 export type Inherited = readonly number[];
 
@@ -42,6 +52,8 @@ export interface MergeOptions {
   readonly rate: number | undefined;
   /** Receives the progress, from 0 to 1. */
   readonly onProgress: (progress: number) => void;
+  /** Whether to bypass the page cache. On gfs2, cached writes would delay the direct reads of a running disk. */
+  readonly direct?: boolean;
 }
 
 /** The result of a check of an image. */
@@ -84,6 +96,15 @@ export interface FormatDriver {
   recover?(file: string, inherit: Inherited): Promise<void>;
   /** @throws PluginError `NotAnImage` if no image of this format can have a file of this length. */
   checkLength?(file: string, bytes: number): void;
+  /**
+   * Checks that a file has not lost its end. Tools would read zeros there, without an error.
+   *
+   * @param isThorough whether to read all tables if necessary. Otherwise, a big image may lack a part of its last cluster.
+   * @throws PluginError `ImageDamaged`; the filesystem's errors.
+   */
+  requireWhole(file: string, isThorough?: boolean): void;
+  /** Records the size of a frozen image's disk for {@link requireWhole}. Absent if the image has its size in a header. */
+  noteSize?(file: string, bytes?: bigint): void;
   /** @throws PluginError `ImageDamaged`; the filesystem's errors. */
   readHeader(file: string): ImageHeader;
   /** Whether an image stores nothing itself, so that it reads exactly as its parent. False if unknown. */
@@ -95,13 +116,29 @@ export interface FormatDriver {
    * @throws PluginError `ToolMissing`, `ToolTooOld`, `ImageToolFailed`, `ImageDamaged`.
    */
   eachHeld(file: string, take: (part: HeldPart) => void): Promise<void> | void;
+  /**
+   * Lists the parts of the file that have a place for the disk's data. The image may be in use. Absent if its files cannot have holes.
+   *
+   * @throws as eachHeld.
+   */
+  eachStored?(file: string, take: (part: StoredPart) => void, signal?: AbortSignal): Promise<void>;
+  /**
+   * Estimates the bytes that the merge of a child frees, by a few reads. Both images have this format, and may be in use.
+   *
+   * @returns undefined if that is unknown.
+   * @throws as readHeader.
+   */
+  estimateFreed?(child: string, parent: string): number | undefined;
   /** Changes the parent that the image names, or removes it. Reads no data of either image. */
   setBacking?(file: string, backing: Backing | undefined, inherit: Inherited): Promise<void>;
   /** Whether the parent of an image can change. */
   readonly changesParent: boolean;
   /** Whether the parent's file can replace the child's file without any change to the images that build on the child. */
   canReplace(parent: string, child: string): boolean;
-  /** Copies the data of an image into its parent, and grows the parent if necessary. Keeps the image. Not durable yet. */
+  /**
+   * Copies the data of an image into its parent, and grows the parent if necessary. Keeps the image. Not durable yet. A running disk may
+   * read both images meanwhile.
+   */
   mergeIntoParent?(child: string, parent: string, options: MergeOptions): Promise<void>;
   /** Checks the tables of an image. */
   check?(file: string, inherit: Inherited, signal: AbortSignal): Promise<ImageFaults>;

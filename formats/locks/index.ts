@@ -1,6 +1,13 @@
 /** The locks of an SR's images. docs/internals/sr-format.md explains them. */
 export { handOverTime, noteHandOver } from './hand-over.ts';
-export { hasOrphanedMerge, interruptMerges, lockMerge, type MergeLock, removeStaleMerges } from './merges.ts';
+export {
+  hasOrphanedMerge,
+  interruptMerges,
+  listMerges,
+  lockMerge,
+  type MergeLock,
+  removeStaleMerges,
+} from './merges.ts';
 export {
   findSrImage,
   hasLockFolders,
@@ -15,6 +22,7 @@ export {
 } from './places.ts';
 export {
   type BackgroundRead,
+  dismissReaders,
   type ImageUse,
   isUsed,
   isWritten,

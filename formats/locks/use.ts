@@ -40,15 +40,20 @@ export async function lockToWrite(image: SrImage, timeout: number): Promise<Imag
   return await tryFor(timeout, async () => {
     const lock = lockDisk(image);
     if (lock === undefined) return undefined;
-    for (const reader of listReaders(image)) {
-      const isGone =
-        readText(reader)?.endsWith(givesWay) === true && (await requestLock(reader, () => !isHeld(reader)));
-      if (isGone) continue;
-      lock[Symbol.dispose]();
-      return undefined;
-    }
-    return lock;
+    if (await dismissReaders(image)) return lock;
+    lock[Symbol.dispose]();
+    return undefined;
   });
+}
+
+/** Asks the background readers of an image to stop, and waits for them. Answers whether the image has no readers then. */
+export async function dismissReaders(image: SrImage): Promise<boolean> {
+  for (const reader of listReaders(image)) {
+    const isGone =
+      readText(reader)?.endsWith(givesWay) === true && (await requestLock(reader, () => !isHeld(reader)));
+    if (!isGone) return false;
+  }
+  return true;
 }
 
 /**

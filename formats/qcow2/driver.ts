@@ -2,13 +2,14 @@
 import { closeSync, fsyncSync, openSync, rmSync } from 'node:fs';
 import { syncFile } from '../../src/atomic-file.ts';
 import type { FormatDriver } from '../driver/index.ts';
-import { mapImage } from '../tools/allocation-map.ts';
-import { qemuImg, reportPercent } from '../tools/qemu-img.ts';
+import { rawFormat } from '../raw/driver.ts';
+import { eachStoredPart, mapImage } from '../tools/allocation-map.ts';
+import { qemuImg } from '../tools/qemu-img.ts';
 import { writeEmptyImage } from './empty-image.ts';
 import { hasNoClusters, readQcow2Header } from './header.ts';
-
-/** Milliseconds to process all data of an image, or to check its tables. */
-const limit = 7 * 24 * 3_600_000;
+import { processingLimit as limit, nameOf, unlocked, writeIntoParent } from './merge.ts';
+import { estimateOverlap } from './overlap.ts';
+import { requireWholeQcow2 } from './whole.ts';
 
 /** qcow2 images. */
 export const qcow2Format: FormatDriver = {
@@ -43,11 +44,18 @@ export const qcow2Format: FormatDriver = {
     syncFile(file);
   },
 
+  requireWhole: requireWholeQcow2,
+
   readHeader: (file) => readQcow2Header(file),
 
   isEmpty: (file) => hasNoClusters(file),
 
   eachHeld: (file, take) => mapImage(alone(file), file, Number(readQcow2Header(file).size), take),
+
+  eachStored: (file, take, signal) =>
+    eachStoredPart(alone(file), file, Number(readQcow2Header(file).size), take, signal),
+
+  estimateFreed: estimateOverlap,
 
   async setBacking(file, backing, inherit) {
     const parent = backing === undefined ? ['-b', ''] : ['-b', backing.name, '-F', backing.format ?? ''];
@@ -57,33 +65,26 @@ export const qcow2Format: FormatDriver = {
 
   canReplace: () => true,
 
-  async mergeIntoParent(child, _parent, { inherit, signal, rate, onProgress }) {
-    const limits = rate === undefined ? [] : ['-r', String(rate)];
-    // -d: the child keeps its data until it is removed. So it hides an unfinished merge in the parent.
-    await qemuImg(['commit', '-p', '-d', '-f', 'qcow2', ...limits, child], child, {
+  async mergeIntoParent(child, parent, options) {
+    const { size, backing } = readQcow2Header(child);
+    const format = backing?.format === 'raw' ? 'raw' : 'qcow2';
+    if (format === 'raw') await rawFormat.grow(parent, size, options.inherit);
+    else if (readQcow2Header(parent).size < size) {
+      const args = ['resize', '-q', nameOf(unlocked(parent)), String(size)];
+      await qemuImg(args, parent, { inherit: options.inherit });
+    }
+    await writeIntoParent(child, parent, format, options);
+  },
+
+  async check(file, inherit, signal) {
+    const { stdout } = await qemuImg(['check', '-U', '--output=json', nameOf(alone(file))], file, {
       inherit,
       signal,
       timeout: limit,
       inBackground: true,
-      onOutput: reportPercent(onProgress),
+      // 2: corruptions, 3: leaks (qemu-img(1)).
+      expect: [0, 2, 3],
     });
-  },
-
-  async check(file, inherit, signal) {
-    // Even with -U, QEMU would take a lock for reading. A merge that another host begins would then fail.
-    const unlocked = { ...alone(file), file: { driver: 'file', filename: file, locking: 'off' } };
-    const { stdout } = await qemuImg(
-      ['check', '-U', '--output=json', `json:${JSON.stringify(unlocked)}`],
-      file,
-      {
-        inherit,
-        signal,
-        timeout: limit,
-        inBackground: true,
-        // 2: corruptions, 3: leaks (qemu-img(1)).
-        expect: [0, 2, 3],
-      },
-    );
     const {
       leaks = 0,
       corruptions = 0,
@@ -94,7 +95,7 @@ export const qcow2Format: FormatDriver = {
 
   // qemu-img writes the tables in a safe order, so that a crash leaves only leaks.
   async freeLeaks(file, inherit, signal) {
-    await qemuImg(['check', '-q', '-r', 'leaks', `json:${JSON.stringify(alone(file))}`], file, {
+    await qemuImg(['check', '-q', '-r', 'leaks', nameOf(alone(file))], file, {
       inherit,
       ...(signal === undefined ? {} : { signal }),
       timeout: limit,
@@ -107,5 +108,5 @@ export const qcow2Format: FormatDriver = {
 
 /** QEMU's options for an image without the parents that its header names. */
 function alone(filename: string): Readonly<Record<string, unknown>> {
-  return { driver: 'qcow2', file: { driver: 'file', filename }, backing: null };
+  return { ...unlocked(filename), backing: null };
 }

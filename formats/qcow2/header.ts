@@ -32,6 +32,12 @@ export interface Qcow2Header {
   readonly l1Offset: bigint;
   /** The number of its entries, of 8 bytes each. */
   readonly l1Entries: number;
+  /** Bytes of a cluster. */
+  readonly cluster: number;
+  /** Whether each cluster has 32 parts that are allocated separately. */
+  readonly hasSubclusters: boolean;
+  /** The position and the length of the table of reference counts in bytes, and the bits of one count. */
+  readonly refcounts: { readonly offset: number; readonly length: number; readonly bits: number };
   /** Whether an SR of sm has marked the image as hidden: it belongs to no disk, and only children use it. */
   readonly isHidden: boolean;
   /** The number of snapshots within the image. */
@@ -58,8 +64,17 @@ export function readQcow2Header(file: string): Qcow2Header {
   if (bytes.length < length) throw damaged(file, 'ends within its header');
   if (bytes.readUInt32BE(32) !== 0) throw unsupported(file, 'is encrypted');
   const extensions = readExtensions(bytes, version === 2 ? length : bytes.readUInt32BE(100));
-  requireFeatures(file, version === 2 ? 0n : bytes.readBigUInt64BE(72), extensions);
+  const features = version === 2 ? 0n : bytes.readBigUInt64BE(72);
+  requireFeatures(file, features, extensions);
+  const cluster = 2 ** bytes.readUInt32BE(20);
   return {
+    cluster,
+    hasSubclusters: (features & extendedL2Bit) !== 0n,
+    refcounts: {
+      offset: Number(bytes.readBigUInt64BE(48)),
+      length: bytes.readUInt32BE(56) * cluster,
+      bits: version === 2 ? 16 : 2 ** bytes.readUInt32BE(96),
+    },
     size: bytes.readBigUInt64BE(24),
     backing: readBacking(file, bytes, extensions),
     l1Entries: bytes.readUInt32BE(36),
@@ -138,7 +153,7 @@ function readAt(file: string, buffer: Buffer, position: number): number {
   }
 }
 
-function damaged(file: string, what: string): PluginError {
+export function damaged(file: string, what: string): PluginError {
   return new PluginError('ImageDamaged', `The image ${file} ${what}; restore it from a backup.`);
 }
 

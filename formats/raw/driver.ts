@@ -9,12 +9,16 @@ import {
   rmSync,
   statSync,
 } from 'node:fs';
+import { posix } from '../../src/posix/index.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
 import type { FormatDriver } from '../driver/index.ts';
-import { mapImage } from '../tools/allocation-map.ts';
+import { truncated } from '../driver/truncated.ts';
+import { eachStoredPart, mapImage } from '../tools/allocation-map.ts';
 
 /** Bytes of a guest's sector. */
 const sector = 512;
+/** The length that the file had when it was last frozen. Images never shrink. */
+const lengthAttribute = 'user.gfs2-sr.length';
 
 /** Raw images. They have no header, because their content belongs to the guest. */
 export const rawFormat: FormatDriver = {
@@ -63,12 +67,41 @@ export const rawFormat: FormatDriver = {
     );
   },
 
+  requireWhole(file) {
+    withLengths(file, (_, length, noted) => {
+      if (length < noted) throw truncated(file, length, noted);
+    });
+  },
+
+  noteSize(file, bytes) {
+    withLengths(file, (fd, length, noted) => {
+      const size = Number(bytes ?? length);
+      if (size > noted) posix().setXattr(fd, lengthAttribute, String(size));
+    });
+  },
+
   readHeader: (file) => ({ size: statSync(file, { bigint: true }).size, backing: undefined }),
 
   isEmpty: () => false,
 
-  eachHeld: (file, take) =>
-    mapImage({ driver: 'raw', file: { driver: 'file', filename: file } }, file, statSync(file).size, take),
+  eachHeld: (file, take) => mapImage(optionsOf(file), file, statSync(file).size, take),
+
+  eachStored: (file, take, signal) =>
+    eachStoredPart(optionsOf(file), file, statSync(file).size, take, signal),
 
   canReplace: () => false,
 };
+
+function optionsOf(filename: string): Readonly<Record<string, unknown>> {
+  return { driver: 'raw', file: { driver: 'file', filename } };
+}
+
+function withLengths(file: string, use: (fd: number, length: number, noted: number) => void): void {
+  const fd = openSync(file, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK);
+  try {
+    const noted = posix().getXattr(fd, lengthAttribute);
+    use(fd, fstatSync(fd).size, (typeof noted === 'string' && Number(noted)) || 0);
+  } finally {
+    closeSync(fd);
+  }
+}

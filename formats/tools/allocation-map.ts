@@ -1,5 +1,5 @@
 import { PluginError } from '../../src/smapi/errors.ts';
-import type { HeldPart } from '../driver/index.ts';
+import type { HeldPart, StoredPart } from '../driver/index.ts';
 import { qemuImg } from './qemu-img.ts';
 
 /** A part of a disk in the output of `qemu-img map`. */
@@ -45,6 +45,29 @@ export async function mapImage(
       'qemu-img on this host cannot list the data of an image. Update it to 6.1 or later.',
     );
   }
+}
+
+/**
+ * Lists the parts of an image's file that have a place for the disk's data.
+ *
+ * @throws as eachExtent.
+ */
+export async function eachStoredPart(
+  image: Readonly<Record<string, unknown>>,
+  file: string,
+  size: number,
+  take: (part: StoredPart) => void,
+  signal?: AbortSignal,
+): Promise<void> {
+  await eachExtent(
+    image,
+    file,
+    size,
+    ({ offset, length, data }) => {
+      if (offset !== undefined) take({ offset, length, isData: data });
+    },
+    signal,
+  );
 }
 
 /**

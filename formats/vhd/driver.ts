@@ -2,13 +2,14 @@
  * Makes and changes VHD images by vhd-util. QEMU's tools do not work, because they ignore the parents and the bitmaps of sectors. They
  * would read garbage from sectors that the image does not store, such as an old footer.
  */
-import { closeSync, fsyncSync, openSync, rmSync } from 'node:fs';
+import { closeSync, fsyncSync, openSync, rmSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { syncFile } from '../../src/atomic-file.ts';
 import { faultPoint } from '../../src/fault-point.ts';
 import { tryLock } from '../../src/locks/flock.ts';
 import type { FormatDriver, Inherited } from '../driver/index.ts';
-import { listHeldParts, readVhdHeader, takeUuidOfParent, vhdBlockSize } from './header.ts';
+import { truncated } from '../driver/truncated.ts';
+import { listBlocks, listHeldParts, readVhdHeader, takeUuidOfParent, vhdBlockSize } from './header.ts';
 import { findMissingVhdUtil, vhdUtil } from './vhd-util.ts';
 
 const mebibyte = 1n << 20n;
@@ -70,6 +71,18 @@ export const vhdFormat: FormatDriver = {
     // Any change of a field copies the footer at the end to the start.
     await vhdUtil(['set', '-n', file, '-f', 'hidden', '-v', '0'], file, { inherit });
     syncFile(file);
+  },
+
+  requireWhole(file) {
+    // tapdisk writes only the used sectors of a block, and the footer when it closes the image. So the last block may be incomplete.
+    const last = listBlocks(file).reduce((highest, { place }) => Math.max(highest, place), 0);
+    const { size } = statSync(file);
+    if (size < last) throw truncated(file, size, last);
+  },
+
+  estimateFreed(child, parent) {
+    const held = new Set(listBlocks(parent).map(({ index }) => index));
+    return listBlocks(child).filter(({ index }) => held.has(index)).length * Number(vhdBlockSize);
   },
 
   readHeader: (file) => readVhdHeader(file),
