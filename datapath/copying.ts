@@ -20,7 +20,7 @@ import {
   parseCopyId,
   writeCopy,
 } from './disks/copies.ts';
-import { type ActiveDisk, type Disk, type DiskDriver, reconcile } from './disks/driver.ts';
+import { type ActiveDisk, type Disk, type DiskDriver, findActive } from './disks/driver.ts';
 import { isProcessOf } from './disks/process.ts';
 import { parseRemoteExport } from './disks/remote-export.ts';
 
@@ -150,7 +150,7 @@ async function withActiveDisk<T, R extends ActivationRecord, Server>(
   work: (active: ActiveDisk<R, Server>) => Promise<T>,
 ): Promise<T> {
   return await withActivationState(disk.key, disk.path, driver.isRecord, async (state) => {
-    const active = await reconcile(driver, disk, state);
+    const active = await findActive(driver, disk, state);
     if (active === undefined) throw inactive(disk);
     return await work(active);
   });

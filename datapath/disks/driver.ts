@@ -35,10 +35,12 @@ export type Implementation = Result<'Datapath.attach'>['implementations'][number
 export interface Pausing<R extends ActivationRecord> {
   /** Whether a disk whose process runs is paused. */
   isPaused(key: string, record: R): boolean;
-  /** Pauses a disk. Returns false, and logs the reason, if that is not possible now. */
+  /** Pauses a disk, or completes its pause. Returns false, and logs the reason, if that is not possible now. */
   pause(key: string, record: R): Promise<boolean>;
   /** Resumes a disk. Returns false, and logs the reason, if that is not possible now. */
   resume(key: string, record: R): Promise<boolean>;
+  /** Lets the waiting requests of a paused disk pass. The disk stays paused. */
+  letPass(key: string, record: R): Promise<void>;
   /** Serves a disk again that a dead call left without service. The disk's users wait for that. */
   serveAgain?(key: string, record: R): Promise<void>;
 }
@@ -115,6 +117,8 @@ export interface DiskDriver<R extends ActivationRecord, Server> {
    * kernel itself serves the disks.
    */
   processOf?(record: R): number | undefined;
+  /** Describes damage that a disk's server has met in its images. Does not touch the storage. */
+  describeDamage?(key: string, record: R): string | undefined;
   /** Where the disk's reads and writes are counted. */
   metersOf(record: R): DiskMeters;
 
@@ -206,6 +210,21 @@ export async function reconcile<R extends ActivationRecord, Server>(
   if (server !== undefined) await driver.stop(disk, server, record, lossy);
   await forget(driver, disk, state);
   return undefined;
+}
+
+/**
+ * The same for callers that neither activate nor release the disk. Keeps the record of a disk whose process has died under its users,
+ * because the host reports that until the disk is released.
+ */
+export async function findActive<R extends ActivationRecord, Server>(
+  driver: DiskDriver<R, Server>,
+  disk: Disk,
+  state: ActivationState<R>,
+): Promise<ActiveDisk<R, Server> | undefined> {
+  const record = state.read();
+  const isUsed = driver.processOf !== undefined && record !== undefined && record.domains.length > 0;
+  if (isUsed && (await driver.find(disk, record)) === undefined) return undefined;
+  return await reconcile(driver, disk, state);
 }
 
 /** Removes the record of a disk whose server has stopped, and the disk's other files. */

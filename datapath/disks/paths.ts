@@ -7,6 +7,7 @@
  *   log       the output of the process
  *   growing   exists while a call grows the disk, which is not served for a moment then
  *   may-fail  exists in that moment, after all writes of the disk's users: writes without space then fail at once
+ *   paused    exists while the disk is paused, because its storage is full
  *   devices   NBD devices that replaced the disk's first one, if the kernel cannot grow NBD devices
  */
 import { join } from 'node:path';
@@ -20,6 +21,7 @@ export interface ProcessPaths {
   readonly log: string;
   readonly growing: string;
   readonly mayFail: string;
+  readonly paused: string;
   readonly devices: string;
 }
 
@@ -34,6 +36,7 @@ export function processPaths(key: string): ProcessPaths {
     log: join(folder, 'log'),
     growing: join(folder, 'growing'),
     mayFail: join(folder, 'may-fail'),
+    paused: join(folder, 'paused'),
     devices: join(folder, 'devices'),
   };
 }

@@ -50,13 +50,13 @@ export interface RunningDisk {
    */
   recover?(): Promise<void> | void;
   /**
-   * Prepares an empty image that builds on the disk's current one. Cancels a merge below the disk. The caller
-   * then gives the new image the name of the current one, and calls `switch`.
+   * Prepares an empty image that builds on the disk's current one. The caller then gives the new image the
+   * name of the current one, and calls `switch`.
    *
-   * @throws PluginError `SwitchFailed`, `DiskUnresponsive`; NumberedError `SRFull` if the disk is paused,
-   * because it could not confirm the switch.
+   * @param freesSpace whether the image is for a merge. A paused disk then takes it, too.
+   * @throws PluginError `SwitchFailed`, `DiskUnresponsive`; NumberedError `SRFull` if the disk is paused.
    */
-  prepare?(image: string): Promise<PreparedImage>;
+  prepare?(image: string, freesSpace?: boolean): Promise<PreparedImage>;
   /**
    * Grows the image, and the size that the disk's users see. They get no error.
    *

@@ -9,7 +9,7 @@ import { lock } from '../../src/locks/flock.ts';
 import { makeHostFolder } from '../../src/own-folder.ts';
 import { readText } from '../../src/proc.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
-import { isFreeSpaceWatched, openWatchFile, watchPaths } from './paths.ts';
+import { findOutdatedWatcher, isFreeSpaceWatched, openWatchFile, watchPaths } from './paths.ts';
 import { isRunning, listWrittenDisks } from './written-disks.ts';
 
 /** Milliseconds to wait for another call that starts the watcher. */
@@ -42,7 +42,9 @@ export async function ensureFreeSpaceWatcher(): Promise<void> {
   try {
     waitsFor('the watcher of free space to start', gateTimeout + startTimeout);
     await lock(held, 'exclusive', gateTimeout, 'the start of the watcher of free space');
-    if (isFreeSpaceWatched()) return;
+    const outdated = findOutdatedWatcher();
+    if (outdated !== undefined) killWatcher(outdated);
+    else if (isFreeSpaceWatched()) return;
     // The process that holds its lock was killed, but the kernel has not ended it yet.
     rmSync(watcher, { force: true });
     await startWatcher();
@@ -52,12 +54,27 @@ export async function ensureFreeSpaceWatcher(): Promise<void> {
 }
 
 /**
- * Starts the watcher again if it and its supervisor were both killed while disks are written.
+ * Starts the watcher again if it and its supervisor were both killed while disks are written, or after an upgrade.
  *
  * @throws as ensureFreeSpaceWatcher.
  */
 export async function restoreFreeSpaceWatcher(): Promise<void> {
-  if (!isFreeSpaceWatched() && listWrittenDisks().some(isRunning)) await ensureFreeSpaceWatcher();
+  const isMissing = !isFreeSpaceWatched() || findOutdatedWatcher() !== undefined;
+  if (isMissing && listWrittenDisks().some(isRunning)) await ensureFreeSpaceWatcher();
+}
+
+/** Kills the supervisor first, because it would start its own version again. */
+function killWatcher(pid: number): void {
+  const parent = Number(/^PPid:\s*(\d+)/m.exec(readText(`/proc/${pid}/status`) ?? '')?.[1]);
+  const commandOf = (each: number): string => readText(`/proc/${each}/cmdline`) ?? '';
+  const isOurs = (each: number): boolean => /\/watcher\.(cjs|ts)\0/.test(commandOf(each));
+  for (const each of [parent, pid].filter(isOurs)) {
+    try {
+      process.kill(each, 'SIGKILL');
+    } catch {
+      // It has ended by itself.
+    }
+  }
 }
 
 /** Tells the watcher of a new disk, which has a record. */

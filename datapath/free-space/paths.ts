@@ -2,12 +2,13 @@
  * The files of the watcher of free space, in `<run>/free-space/`:
  *
  *   watcher  locked exclusively by the watcher while it runs; contains its process ID
+ *   kind     the generation of the watcher, and its process ID; absent for the first generation
  *   gate     locked by a call that makes sure that a watcher runs, and by a watcher that decides to stop
  *   new/KEY  names a new disk, so that the watcher need not read the records of all others
  *   told     written when there is a new disk, so that the watcher sees the disk at once
  *   log      the output of the watcher, which is empty unless it failed
  */
-import { closeSync, fstatSync, openSync, statSync } from 'node:fs';
+import { closeSync, fstatSync, openSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { hostPaths } from '../../src/host-paths.ts';
 import { tryLock } from '../../src/locks/flock.ts';
@@ -64,4 +65,18 @@ export function isFreeSpaceWatched(): boolean {
   } finally {
     closeSync(fd);
   }
+}
+
+/** Changes when an upgrade must replace the watcher. Otherwise, it lives for as long as any disk is written. */
+const generation = 2;
+
+export function noteGeneration(): void {
+  writeFileSync(join(watchPaths().folder, 'kind'), `${generation} ${process.pid}\n`, { mode: 0o600 });
+}
+
+/** The process of a running watcher of an earlier generation. */
+export function findOutdatedWatcher(): number | undefined {
+  const pid = Number(readText(watchPaths().watcher));
+  const [kind = 0, noted] = (readText(join(watchPaths().folder, 'kind')) ?? '').split(' ').map(Number);
+  return pid > 0 && isFreeSpaceWatched() && (noted !== pid || kind < generation) ? pid : undefined;
 }

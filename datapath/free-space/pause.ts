@@ -9,10 +9,9 @@ import type { WrittenDisk } from './written-disks.ts';
  * Pauses a disk. Skips a disk with a call at work, because that call needs the disk's process. Also skips a
  * disk whose server is starting or stopping.
  *
- * @returns whether this call has paused the disk.
+ * @returns whether the disk's writes are certainly held now.
  */
 export async function pauseDisk(disk: WrittenDisk): Promise<boolean> {
-  if (disk.isPaused()) return false;
   return await unlessAtWork(disk, async (record) => {
     const { nbd, folder } = processPaths(disk.key);
     // Someone may have emptied the folder of records. The disk's own folder has the socket until its process
@@ -33,12 +32,20 @@ export async function resumeIdleDisk(disk: WrittenDisk): Promise<boolean> {
   return await unlessAtWork(disk, () => disk.resume());
 }
 
+/** Lets the waiting requests of a paused disk pass. Skips a disk with a call at work, because that call resumes it. */
+export async function letRequestsPass(disk: WrittenDisk): Promise<void> {
+  await unlessAtWork(disk, async () => {
+    if (disk.isPaused()) await disk.letPass();
+    return true;
+  });
+}
+
 /**
  * Serves a disk again if a call died while it grew the disk, because the disk's users wait. Skips a disk with
  * a call at work, because that call does the same.
  */
 export async function serveIdleDisk(disk: WrittenDisk): Promise<void> {
-  if (disk.pid === undefined || !existsSync(processPaths(disk.key).growing) || disk.isPaused()) return;
+  if (disk.pid === undefined || !existsSync(processPaths(disk.key).growing)) return;
   await unlessAtWork(disk, async () => {
     await disk.serveAgain();
     return true;

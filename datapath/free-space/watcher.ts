@@ -3,7 +3,7 @@
  * filesystem is full, so that guests see no error, and resumes them when there is free space. It also serves
  * disks again that a dead call left without service.
  *
- * The watcher stores no state, because the processes of the disks show if they are paused. So a new watcher
+ * The watcher stores no state, because the folders of the disks show if they are paused. So a new watcher
  * continues the work of one that was killed.
  */
 import { closeSync, ftruncateSync, rmSync, watch, writeFileSync, writeSync } from 'node:fs';
@@ -19,8 +19,9 @@ import { PluginError } from '../../src/smapi/errors.ts';
 import { isAnyCallAtWork } from '../disks/activation-state.ts';
 import { moveHelperToScope } from '../disks/scope.ts';
 import { listLostDisks } from '../schemes/lost-disks.ts';
-import { isCurrentFile, openWatchFile, watchPaths } from './paths.ts';
-import { pauseDisk, resumeIdleDisk, serveIdleDisk } from './pause.ts';
+import { listClosing } from './closing.ts';
+import { isCurrentFile, noteGeneration, openWatchFile, watchPaths } from './paths.ts';
+import { letRequestsPass, pauseDisk, resumeIdleDisk, serveIdleDisk } from './pause.ts';
 import { freeSpaceReader } from './read-space.ts';
 import { arrayThresholds, pauseThresholds, type Space, untilNextCheck } from './thresholds.ts';
 import { folderOf, isRunning, listWrittenDisks, type WrittenDisk } from './written-disks.ts';
@@ -47,6 +48,10 @@ const watched = new Set<string>();
 const serving = new Set<string>();
 /** The disks whose dead process was logged. */
 const told = new Set<string>();
+/** The paused disks whose pause this process has completed. An earlier watcher may have died half-way. */
+const held = new Set<string>();
+/** The disks that this process is pausing or resuming. A process that does not answer must not delay the others. */
+const changing = new Set<string>();
 /** Whether a disk has started since the last read of the list. It may have stopped again. */
 let hasNewDisks = false;
 
@@ -54,22 +59,24 @@ async function main(): Promise<void> {
   logFor('free-space watcher');
   await raisePriority();
   const { watcher } = watchPaths();
-  const held = openWatchFile(watcher);
+  const own = openWatchFile(watcher);
   try {
-    await lock(held, 'exclusive', lockTimeout, 'the watch on free space');
+    await lock(own, 'exclusive', lockTimeout, 'the watch on free space');
   } catch (error) {
     if (error instanceof PluginError && error.name === 'LockTimeout') return;
     throw error;
   }
-  ftruncateSync(held);
-  writeSync(held, `${process.pid}\n`);
+  noteGeneration();
+  ftruncateSync(own);
+  writeSync(own, `${process.pid}\n`);
   onNewDisks(addNewDisks);
+  void serveClosingDisks();
   for (let needed = performance.now(); ; ) {
     list();
     if ([...disks.values()].some(isRunning) || hasNewDisks) needed = performance.now();
     // No call can find a watcher without its file, so the next call starts another.
-    else if (!isCurrentFile(held, watcher)) return;
-    else if (performance.now() - needed >= idleTimeout && stopIfUnneeded(held)) return;
+    else if (!isCurrentFile(own, watcher)) return;
+    else if (performance.now() - needed >= idleTimeout && stopIfUnneeded(own)) return;
     hasNewDisks = false;
     await sleep(listEvery);
   }
@@ -142,6 +149,19 @@ function list(): void {
   logLostDisks();
 }
 
+/** Lets the VMs of paused disks shut down. */
+async function serveClosingDisks(): Promise<never> {
+  for (;;) {
+    await sleep(listEvery);
+    try {
+      const paused = [...disks.values()].filter((disk) => disk.isPaused());
+      if (paused.length > 0) await Promise.all((await listClosing(paused)).map(letRequestsPass));
+    } catch (error) {
+      log('error', `the watcher of free space cannot check which VMs shut down: ${String(error)}`);
+    }
+  }
+}
+
 /** Logs each disk whose process has died while the disk is in use, once. */
 function logLostDisks(): void {
   const lost = listLostDisks();
@@ -179,7 +199,7 @@ async function watchFolder(folder: string): Promise<void> {
     if (here.length === 0) break;
     let wait = failedEvery;
     try {
-      if (space !== undefined) wait = await pauseOrResume(space, here);
+      if (space !== undefined) wait = pauseOrResume(space, here);
     } catch (error) {
       log('error', `the watcher of free space cannot check the disks in ${folder}: ${String(error)}`);
     }
@@ -193,34 +213,48 @@ async function watchFolder(folder: string): Promise<void> {
  *
  * @returns milliseconds until the next check.
  */
-async function pauseOrResume(space: Space, here: readonly WrittenDisk[]): Promise<number> {
+function pauseOrResume(space: Space, here: readonly WrittenDisk[]): number {
   const { low, high } = pauseThresholds(space.total);
+  const paused = here.filter((disk) => disk.isPaused());
+  for (const { key } of here.filter((disk) => !paused.includes(disk))) held.delete(key);
   if (space.free < low) {
-    await pauseAll(here, space);
-    return here.every((disk) => disk.isPaused()) ? pausedEvery : untilNextCheck(space);
+    const open = here.filter(({ key }) => !held.has(key));
+    for (const disk of open) void change(disk, () => pause(disk, space));
+    return open.length === 0 ? pausedEvery : untilNextCheck(space);
   }
-  if (!here.some((disk) => disk.isPaused())) return untilNextCheck(space);
-  if (space.free >= high) await resumeAll(here, space);
+  if (paused.length === 0) return untilNextCheck(space);
+  if (space.free >= high) for (const disk of paused) void change(disk, () => resume(disk, space));
   return Math.min(pausedEvery, untilNextCheck(space));
 }
 
-async function pauseAll(here: readonly WrittenDisk[], { free, total, array }: Space): Promise<void> {
+async function change(disk: WrittenDisk, work: () => Promise<void>): Promise<void> {
+  if (changing.has(disk.key)) return;
+  changing.add(disk.key);
+  const began = performance.now();
+  try {
+    await work();
+  } catch (error) {
+    log('error', `the watcher of free space cannot reach the disk ${disk.path}: ${String(error)}`);
+  }
+  // Calls need the state of a disk, too, while its process is slow.
+  await sleep(performance.now() - began);
+  changing.delete(disk.key);
+}
+
+async function pause(disk: WrittenDisk, { free, total, array }: Space): Promise<void> {
+  if (!(await pauseDisk(disk))) return;
+  held.add(disk.key);
   const why =
     array === undefined
       ? `because its storage has only ${mebibytes(free)} of ${mebibytes(total)} left; it resumes by itself when there are ${mebibytes(pauseThresholds(total).high)}: destroy snapshots or volumes, or grow the SR`
       : `because the array has only ${mebibytes(array.free ?? 0)} left for the LUN ${array.lun}; it resumes by itself when there are ${mebibytes(arrayThresholds(total).high)}: add space to the LUN's pool on the array`;
-  const pause = async (disk: WrittenDisk): Promise<void> => {
-    if (await pauseDisk(disk)) log('warning', `the disk ${disk.path} is paused, ${why}`);
-  };
-  // In parallel, because a tapdisk first completes its running requests.
-  await Promise.all(here.map(pause));
+  log('warning', `the disk ${disk.path} is paused, ${why}`);
 }
 
-async function resumeAll(here: readonly WrittenDisk[], { free }: Space): Promise<void> {
-  for (const disk of here) {
-    if (!(await resumeIdleDisk(disk))) continue;
+async function resume(disk: WrittenDisk, { free }: Space): Promise<void> {
+  held.delete(disk.key);
+  if (await resumeIdleDisk(disk))
     log('warning', `the disk ${disk.path} resumes: its storage has ${mebibytes(free)} left`);
-  }
 }
 
 function mebibytes(bytes: number): string {
@@ -233,15 +267,15 @@ function mebibytes(bytes: number): string {
  * A call that needs a watcher locks the gate, and holds its disk's state before and after that. So either
  * this function sees the call, or the call sees that there is no watcher.
  *
- * @param held the lock of the watch, which is released then.
+ * @param own the lock of the watch, which is released then.
  */
-function stopIfUnneeded(held: number): boolean {
+function stopIfUnneeded(own: number): boolean {
   const gate = openWatchFile(watchPaths().gate);
   try {
     if (!tryLock(gate, 'exclusive') || isAnyCallAtWork()) return false;
     list();
     if ([...disks.values()].some(isRunning)) return false;
-    closeSync(held);
+    closeSync(own);
     return true;
   } finally {
     closeSync(gate);

@@ -1,6 +1,7 @@
 /** The disks of this host that can be paused: processes serve them for writing. */
 import { dirname } from 'node:path';
 import { type ActivationRecord, listRecords } from '../disks/activation-state.ts';
+import { isGuest } from '../disks/domains.ts';
 import type { DiskDriver, Pausing } from '../disks/driver.ts';
 import { isProcessOf } from '../disks/process.ts';
 import { schemes } from '../schemes/index.ts';
@@ -13,12 +14,15 @@ export interface WrittenDisk {
   readonly path: string;
   /** Undefined until the process has started. */
   readonly pid: number | undefined;
+  /** The block device of its guest, such as `nbd3`. Undefined if it has no guest, or no device. */
+  readonly guestDevice: string | undefined;
   /** Whether the disk was paused because its storage is full. */
   readonly isPaused: () => boolean;
   /** Whether the disk's users wait for free space: the disk is paused, or its process holds back writes. */
   readonly waitsForSpace: () => boolean;
   readonly pause: () => Promise<boolean>;
   readonly resume: () => Promise<boolean>;
+  readonly letPass: () => Promise<void>;
   readonly serveAgain: () => Promise<void>;
 }
 
@@ -32,13 +36,18 @@ export function listWrittenDisks(keys?: readonly string[]): readonly WrittenDisk
 }
 
 function listDisks<R extends ActivationRecord, Server>(
-  { pausing, processOf, isRecord }: DiskDriver<R, Server>,
+  { pausing, processOf, metersOf, isRecord }: DiskDriver<R, Server>,
   keys: readonly string[] | undefined,
 ): readonly WrittenDisk[] {
   if (pausing === undefined) return [];
   return listRecords(isRecord, (all) => keys ?? all)
     .filter(({ record }) => record.mode === 'read-write')
-    .map(({ key, record }) => toDisk(key, record, processOf?.(record), pausing));
+    .map(({ key, record }) => ({
+      ...toDisk(key, record, processOf?.(record), pausing),
+      get guestDevice() {
+        return record.domains.some(isGuest) ? metersOf(record).device : undefined;
+      },
+    }));
 }
 
 function toDisk<R extends ActivationRecord>(
@@ -46,7 +55,7 @@ function toDisk<R extends ActivationRecord>(
   record: R,
   pid: number | undefined,
   pausing: Pausing<R>,
-): WrittenDisk {
+): Omit<WrittenDisk, 'guestDevice'> {
   const isOurs = (): boolean => pid !== undefined && isProcessOf(key, pid);
   const isPaused = (): boolean => pausing.isPaused(key, record) && isOurs();
   return {
@@ -57,6 +66,7 @@ function toDisk<R extends ActivationRecord>(
     waitsForSpace: () => isPaused() || (pid !== undefined && hasWaitingWrites(pid) && isOurs()),
     pause: async () => await pausing.pause(key, record),
     resume: async () => await pausing.resume(key, record),
+    letPass: async () => await pausing.letPass(key, record),
     serveAgain: async () => await pausing.serveAgain?.(key, record),
   };
 }

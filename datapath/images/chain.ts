@@ -1,7 +1,7 @@
 /** Locks an image and its parents for the process of a running disk. */
 import { closeSync, constants } from 'node:fs';
 import { type Chain, readChain } from '../../formats/chain/index.ts';
-import type { ImageFormat } from '../../formats/index.ts';
+import { formatDriver, type ImageFormat } from '../../formats/index.ts';
 import {
   findSrImage,
   interruptMerges,
@@ -11,6 +11,7 @@ import {
 } from '../../formats/locks/index.ts';
 import { recordImageHolder } from '../../src/locks/image-holder.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
+import { isDamage, noteDamage } from './damage.ts';
 import { checkImage, frozenImage, ImageBusy, imageInUse, lockTimeout, openLockedImage } from './image.ts';
 
 /**
@@ -53,12 +54,28 @@ async function lockInSr(image: SrImage, format: ImageFormat, readOnly: boolean):
       );
     }
     return {
-      ...readChain(path, format),
+      ...requireWholeChain(path, () => readChain(path, format)),
       descriptors: use.descriptors,
       [Symbol.dispose]: () => use[Symbol.dispose](),
     };
   } catch (error) {
     use[Symbol.dispose]();
+    throw error;
+  }
+}
+
+/**
+ * Reads the chain of a disk in an SR, and checks that no image is truncated. Notes damage for the host's list of problems.
+ *
+ * @throws PluginError `ImageDamaged`; as `read`.
+ */
+export function requireWholeChain<C extends Pick<Chain, 'images'>>(path: string, read: () => C): C {
+  try {
+    const chain = read();
+    for (const image of chain.images) formatDriver(image.format).requireWhole(image.path);
+    return chain;
+  } catch (error) {
+    if (isDamage(error)) noteDamage({ path, sentence: error.message });
     throw error;
   }
 }

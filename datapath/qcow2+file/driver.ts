@@ -7,12 +7,14 @@ import { flushFile } from '../disks/flush.ts';
 import { processPaths } from '../disks/paths.ts';
 import { findProcess } from '../disks/process.ts';
 import { lockChain } from '../images/chain.ts';
+import { noteDamage } from '../images/damage.ts';
 import { checkImage } from '../images/image.ts';
 import { countClients } from '../nbd/device.ts';
 import { republishDevice } from '../nbd/disk-device.ts';
 import { takeConnection } from '../nbd/take-connection.ts';
 import { type BlockNode, type InputOutput, leafNode } from '../qemu/block-nodes.ts';
 import { controlQemu } from '../qemu/control.ts';
+import { describeCorruption } from '../qemu/corruption.ts';
 import {
   type DiskServer,
   describeServed,
@@ -21,7 +23,7 @@ import {
   startServer,
   stopServer,
 } from '../qemu/disk-server.ts';
-import { continueProcess, isStopped, stopProcess } from '../qemu/pausing.ts';
+import { isPaused, letWritesPass, pauseWrites, resumeWrites } from '../qemu/pausing.ts';
 import { flushProcess, startProcess } from '../qemu/process.ts';
 import { recoverResize } from '../qemu/serve-again.ts';
 import { serveToTapdisks } from '../qemu/serve-tapdisks.ts';
@@ -51,13 +53,19 @@ export const qcow2FileDriver: DiskDriver<ProcessRecord, DiskServer> = {
   isSharable: false,
   servesVolumes: true,
   pausing: {
-    isPaused: (_, { process }) => process !== undefined && isStopped(process.pid),
-    pause: async (key, { process }) => process !== undefined && (await stopProcess(key, process.pid)),
-    resume: async (key, { process }) => process !== undefined && continueProcess(key, process.pid),
+    isPaused: (key, { path, process }) => process !== undefined && isPaused({ key, path, pid: process.pid }),
+    pause: async (key, { path, process }) =>
+      process !== undefined && (await pauseWrites({ key, path, pid: process.pid })),
+    resume: async (key, { path, process }) =>
+      process !== undefined && (await resumeWrites({ key, path, pid: process.pid })),
+    async letPass(key, { path, process }) {
+      if (process !== undefined) await letWritesPass({ key, path, pid: process.pid });
+    },
     async serveAgain(key, { path, process, nbd }) {
       if (process !== undefined) await recoverResize({ key, path, pid: process.pid, device: nbd });
     },
   },
+  describeDamage: (key, { path }) => describeCorruption(key, path),
   countClients: (key) => countClients(processPaths(key).nbd),
   async takeConnection({ key, path }, { pid }) {
     await serveToTapdisks({ key, path, pid });
@@ -81,6 +89,9 @@ export const qcow2FileDriver: DiskDriver<ProcessRecord, DiskServer> = {
     return controlQemu({ key, path, pid, io: process?.io ?? unknownIo, device: nbd });
   },
   async stop(disk, server, record, lossy) {
+    // The log of the process is about to go.
+    const sentence = describeCorruption(disk.key, disk.path);
+    if (sentence !== undefined) noteDamage({ path: disk.path, sentence });
     await stopServer(disk, server, record, lossy, async (timeout) => {
       const io = record?.process?.io ?? unknownIo;
       const nodeOf = (name: string, backing: string | null): BlockNode => leafNode(name, io, backing);

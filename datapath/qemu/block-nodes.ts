@@ -13,7 +13,7 @@ export const diskNode = 'disk';
  */
 export const frontNode = 'front';
 
-/** The throttle group of the front node. QEMU's throttle filter does nothing without a limit. */
+/** The throttle group of the front node. It has no limit, unless the disk is paused. */
 export const frontObject = { 'qom-type': 'throttle-group', id: 'unlimited' } as const;
 
 /**
@@ -44,32 +44,46 @@ export type BlockNode = Readonly<Record<string, unknown>>;
  * `parent-n`.
  *
  * Discards reach the images, and zeros that a guest writes take no space.
- *
- * @param isFixed whether a parent's file must not, or cannot, be written.
  */
 export function blockNodes(
   images: readonly ChainImage[],
   readOnly: boolean,
-  isFixed: (parent: ChainImage) => boolean,
   io: InputOutput,
 ): readonly BlockNode[] {
   return images
     .map((image, index) => {
-      const { path, format } = image;
-      const name = index === 0 ? diskNode : `parent-${index}`;
-      if (index === 0 && !readOnly) {
-        return leafNodes(name, path, io, images.length > 1 ? 'parent-1' : null);
-      }
-      const common = { cache: { direct: io.direct }, discard: 'unmap', 'read-only': true };
-      // Only a merge writes to a parent's file. It cannot reopen the file as writable, because the file's
-      // name may have changed by then.
-      const files = fileNodes(name, path, io, isFixed(image));
-      const node = { ...common, driver: format, 'node-name': name, file: fileNodeName(name) };
-      if (format === 'raw') return [...files, node];
-      return [...files, { ...node, backing: index + 1 < images.length ? `parent-${index + 1}` : null }];
+      const name = index === 0 ? diskNode : parentNodeName(index);
+      const backing = index + 1 < images.length ? parentNodeName(index + 1) : null;
+      if (index === 0 && !readOnly) return leafNodes(name, image.path, io, backing);
+      return frozenNodes(name, image, io, backing);
     })
     .toReversed()
     .flat();
+}
+
+/** The nodes of an image that is only read. */
+export function frozenNodes(
+  name: string,
+  { path, format }: ChainImage,
+  io: InputOutput,
+  backing: string | null,
+): readonly BlockNode[] {
+  return [...fileNodes(name, path, io, true), frozenNode(name, format, io, backing)];
+}
+
+/** The format node of an image that is only read. */
+export function frozenNode(
+  name: string,
+  format: ChainImage['format'],
+  { direct }: InputOutput,
+  backing: string | null,
+): BlockNode {
+  const node = { driver: format, 'node-name': name, cache: { direct }, discard: 'unmap', 'read-only': true };
+  return { ...node, file: fileNodeName(name), ...(format === 'raw' ? {} : { backing }) };
+}
+
+export function parentNodeName(number: number): string {
+  return `parent-${number}`;
 }
 
 /** Whether {@link blockNodes} gives this name to the image of an ancestor. */
@@ -78,12 +92,12 @@ export function isParentNode(name: string): boolean {
 }
 
 /** The options of the front of a disk. */
-export function frontOptions(readOnly: boolean): BlockNode {
+export function frontOptions(readOnly: boolean, image = diskNode): BlockNode {
   return {
     driver: 'throttle',
     'throttle-group': frontObject.id,
     'node-name': frontNode,
-    file: diskNode,
+    file: image,
     discard: 'unmap',
     'read-only': readOnly,
   };

@@ -17,7 +17,7 @@ import { addDevice, type DeviceRecord, removeDevices } from '../nbd/recorded-dev
 import { requireWritten } from '../wait-for-space/last-writes.ts';
 import { diskNode } from './block-nodes.ts';
 import { beginCopy, cancelCopy, endCopies, pollCopy } from './copy-job.ts';
-import { continueProcess } from './pausing.ts';
+import { resumeWrites } from './pausing.ts';
 import { endProcess, isServing } from './process.ts';
 import { recoverResize } from './serve-again.ts';
 
@@ -143,7 +143,10 @@ export async function stopServer(
   const ask = (work: () => Promise<void>): Promise<void> =>
     tolerate(lossy, () => unlessDead(key, pid, path, work));
   // Resume the process, because it must flush before it exits. The headroom suffices for that.
-  continueProcess(key, pid);
+  if (!(await resumeWrites({ key, path, pid })) && !lossy) {
+    await requireWritten(pid, path);
+    await resumeWrites({ key, path, pid });
+  }
   if (existsSync(processPaths(key).qmp)) {
     await ask(() => recoverResize({ key, path, pid, device: record?.nbd }));
   }

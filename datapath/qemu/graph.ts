@@ -8,7 +8,12 @@ import { type Qmp, QmpRefusal } from './qmp.ts';
 
 interface Graph {
   readonly nodes: readonly { readonly id: number; readonly type: string; readonly name: string }[];
-  readonly edges: readonly { readonly parent: number; readonly child: number; readonly name: string }[];
+  readonly edges: readonly {
+    readonly parent: number;
+    readonly child: number;
+    readonly name: string;
+    readonly perm: readonly string[];
+  }[];
 }
 
 /** The name of the node of a disk's own image, after the disk has received this number of new images. */
@@ -61,9 +66,17 @@ export async function listChainNodes(qmp: Qmp, served?: string): Promise<readonl
   return chain;
 }
 
-/** The nodes of all open images, including those that the disk does not use. */
+/** The nodes of all open images, including those that the disk does not use. A dead call may have opened only the file of one. */
 export async function listImageNodes(qmp: Qmp): Promise<readonly string[]> {
-  return (await listNodeNames(qmp)).filter((name) => generationOf(name) >= 0 || isParentNode(name));
+  const names = (await listNodeNames(qmp)).map((name) => name.replace(/-(file|growing)$/, ''));
+  return [...new Set(names)].filter((name) => generationOf(name) >= 0 || isParentNode(name));
+}
+
+/** Whether the process may write to an image. After a failed flush, QEMU keeps that right for an image that was frozen. */
+export async function mayWrite(qmp: Qmp, node: string): Promise<boolean> {
+  const { nodes, edges } = await readGraph(qmp);
+  const id = nodes.find(({ type, name }) => type === 'block-driver' && name === node)?.id;
+  return edges.some(({ parent, perm }) => parent === id && perm.includes('write'));
 }
 
 async function listNodeNames(qmp: Qmp): Promise<readonly string[]> {

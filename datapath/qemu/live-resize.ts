@@ -12,13 +12,12 @@ import { isCopying } from './copy-job.ts';
 import { endExport } from './export.ts';
 import { sizeOfNode } from './graph.ts';
 import { type LiveDisk, withLiveDisk } from './live-disk.ts';
-import { cancelMerge } from './merge-job.ts';
 import { QmpRefusal } from './qmp.ts';
 import { recoverDisk } from './recover-disk.ts';
 import { serveAgain } from './serve-again.ts';
 
 /**
- * Grows a disk, and the size that its users see. Cancels a merge in its process.
+ * Grows a disk, and the size that its users see.
  *
  * @param bytes the new size, which is at least the current one.
  * @throws PluginError `VolumeInUse` while the disk is copied, or if its users cannot learn of the new size;
@@ -26,7 +25,6 @@ import { serveAgain } from './serve-again.ts';
  */
 export async function growDisk(disk: LiveDisk, bytes: number): Promise<void> {
   await withLiveDisk(disk, async (qmp) => {
-    await cancelMerge(qmp);
     const { served: node } = await recoverDisk(disk, qmp);
     if ((await sizeOfNode(qmp, node)) >= bytes) return;
     if (await isCopying(qmp)) throw beingCopied(disk);

@@ -6,7 +6,6 @@
  */
 import { closeSync, constants, existsSync, openSync, readFileSync, rmSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { ChainImage } from '../../formats/chain/index.ts';
 import { waitsFor } from '../../src/call/deadline.ts';
 import type { DetachedProcess } from '../../src/commands/detached-process.ts';
 import { faultPoint } from '../../src/fault-point.ts';
@@ -96,10 +95,7 @@ async function startWith(
   readOnly: boolean,
   io: InputOutput,
 ): Promise<StartedProcess> {
-  // For example a golden image that is immutable on purpose. It can be read, but nothing can be merged into
-  // it.
-  const isFixed = ({ path: parent }: ChainImage): boolean => readOnly || !canOpen(parent, constants.O_RDWR);
-  const nodes = blockNodes(chain.images, readOnly, isFixed, io);
+  const nodes = blockNodes(chain.images, readOnly, io);
   makeProcessFolder(key);
   const path = chain.images[0]?.path ?? '';
   return { pid: await serveNodes(key, { path, nodes, locks: chain.descriptors }, readOnly), io };

@@ -1,8 +1,7 @@
 import { hasOpen } from '../disks/process.ts';
 import { closeImage, listChainNodes, listImageNodes, nodeToServe } from './graph.ts';
-import type { Job } from './jobs.ts';
 import type { LiveDisk } from './live-disk.ts';
-import { forgetMerge } from './merge-job.ts';
+import { endMergeJob } from './merge-job.ts';
 import { completeSwitch } from './prepare-image.ts';
 import type { Qmp } from './qmp.ts';
 import { serveAgain } from './serve-again.ts';
@@ -12,24 +11,31 @@ interface RecoveredDisk {
   readonly served: string;
   /** The nodes of the disk's images, from its own to the root. */
   readonly chain: readonly string[];
-  readonly merge: Job | undefined;
 }
 
 /**
  * Completes the work of dead calls in a disk's process. Afterwards the disk is served, and all images that it
- * does not use are closed. A running merge continues.
+ * does not use are closed.
  *
  * @throws PluginError `NbdFailed`, `SwitchFailed`.
  */
 export async function recoverDisk(disk: LiveDisk, qmp: Qmp): Promise<RecoveredDisk> {
   const served = await serveAgain(disk, qmp);
-  const merge = await forgetMerge(qmp);
+  await endMergeJob(qmp);
   const chain = await listChainNodes(qmp, served);
-  for (const node of await listImageNodes(qmp)) {
-    if (!chain.includes(node)) await closeImage(qmp, node);
-  }
-  if (hasOpen(disk.pid, disk.path)) return { served, chain, merge };
+  await closeUnused(qmp, chain);
+  if (hasOpen(disk.pid, disk.path)) return { served, chain };
   // A call gave the name of the disk's image to another file, and died before the switch.
   await completeSwitch(disk, qmp);
-  return { served: await nodeToServe(qmp), chain: await listChainNodes(qmp), merge };
+  return { served: await nodeToServe(qmp), chain: await listChainNodes(qmp) };
+}
+
+/** Repeats that while it helps, because an image can only be closed after its child. */
+async function closeUnused(qmp: Qmp, chain: readonly string[]): Promise<void> {
+  for (let before = Number.POSITIVE_INFINITY; ; ) {
+    const unused = (await listImageNodes(qmp)).filter((node) => !chain.includes(node));
+    if (unused.length === 0 || unused.length >= before) return;
+    for (const node of unused) await closeImage(qmp, node);
+    before = unused.length;
+  }
 }

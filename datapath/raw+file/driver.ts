@@ -1,6 +1,6 @@
 import { closeSync, existsSync, statSync } from 'node:fs';
 import { basename } from 'node:path';
-import { findSrImage, interruptMerges, listReaders, type SrImage } from '../../formats/locks/index.ts';
+import { dismissReaders, findSrImage, interruptMerges, type SrImage } from '../../formats/locks/index.ts';
 import { Reverter } from '../../src/call/reverter.ts';
 import { faultPoint } from '../../src/fault-point.ts';
 import { recordImageHolder } from '../../src/locks/image-holder.ts';
@@ -12,6 +12,7 @@ import { type Activation, type Disk, type DiskDriver, newRecord } from '../disks
 import { flushFile } from '../disks/flush.ts';
 import { hideDevices, unhideDevices } from '../disks/hidden-devices.ts';
 import { lossyTimeout, tolerate } from '../disks/lossy.ts';
+import { requireWholeChain } from '../images/chain.ts';
 import { checkImage, imageInUse, openLockedImage } from '../images/image.ts';
 import {
   bindingOf,
@@ -105,7 +106,10 @@ async function start(activation: Activation, state: ActivationState<LoopRecord>)
   const image = await openLockedImage(disk.path, 'raw', readOnly, readOnly || disk.sharable);
   try {
     recordImageHolder(image);
-    if (ofSr !== undefined) await requireUnread(ofSr, readOnly);
+    if (ofSr !== undefined) {
+      await requireUnread(ofSr, readOnly);
+      requireWholeChain(disk.path, () => ({ images: [{ path: disk.path, format: 'raw' }] }));
+    }
     const record = newRecord(activation);
     faultPoint('activate.image-locked');
     reverter.add(() => state.remove());
@@ -140,7 +144,7 @@ function loopIdentity({ key, path }: Disk): LoopIdentity {
  * @throws as imageInUse.
  */
 async function requireUnread(image: SrImage, readOnly: boolean): Promise<void> {
-  const isRead = !readOnly && listReaders(image).length > 0;
+  const isRead = !readOnly && !(await dismissReaders(image));
   if (isRead || (await interruptMerges(image, false, () => [image.uuid])) !== undefined) {
     throw imageInUse(image.file, image);
   }

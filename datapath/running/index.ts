@@ -1,7 +1,7 @@
 /** The volume plugin's access to disks that run on this host. */
 import { openFiles } from '../../src/proc.ts';
 import { type ActivationRecord, isRecorded, withActivationState } from '../disks/activation-state.ts';
-import { type DiskDriver, diskOf, reconcile } from '../disks/driver.ts';
+import { type DiskDriver, diskOf, findActive } from '../disks/driver.ts';
 import { listDiskProcesses } from '../disks/process.ts';
 import type { RunningDisk } from '../disks/running-disk.ts';
 import { findScheme } from '../schemes/index.ts';
@@ -17,6 +17,7 @@ export {
   limitToArray,
   type PauseThresholds,
   pauseThresholds,
+  type Space as FreeSpace,
   untilNextCheck,
 } from '../free-space/thresholds.ts';
 export {
@@ -25,8 +26,10 @@ export {
   listWrittenDisks,
   type WrittenDisk,
 } from '../free-space/written-disks.ts';
+export { type Damage, forgetDamage, isDamage, listNotedDamage, noteDamage } from '../images/damage.ts';
 export { type LostDisk, listLostDisks } from '../schemes/lost-disks.ts';
 export { type ActiveDisk, listActiveDisks } from './active-disks.ts';
+export { listDamagedDisks } from './damaged-disks.ts';
 export { stopOrphanedDisks } from './orphaned-disks.ts';
 export { type ReleasedMoves, releaseMoves } from './release-moves.ts';
 
@@ -57,7 +60,7 @@ async function withActiveDisk<T, R extends ActivationRecord, Server>(
 ): Promise<T | undefined> {
   const disk = diskOf(driver, uri);
   return await withActivationState(disk.key, disk.path, driver.isRecord, async (state) => {
-    const active = await reconcile(driver, disk, state);
+    const active = await findActive(driver, disk, state);
     if (active?.record.mode !== 'read-write' || driver.control === undefined) return undefined;
     return await work(await driver.control(disk, active.server, active.record));
   });

@@ -91,13 +91,12 @@ function tapdiskMerging(disk: LiveTapdisk): DiskMerging {
     // The tapdisk keeps both images open until their names have changed and it opens them again.
     isWritten: () => false,
     async begin(pair, options) {
-      // The storage is full, so the merge waits.
-      if (existsSync(pausedMark(disk.key)) || !isBelow(disk, pair)) return 'busy';
+      if (!isBelow(disk, pair)) return 'busy';
       const writer = await lockWriter(disk.key);
       return writer === undefined ? 'busy' : () => write(pair, options, writer);
     },
     async end({ child }, replace) {
-      if (hasWriter(disk.key) || !hasOpen(disk.pid, child)) return false;
+      if (hasWriter(disk.key) || !(isPaused(disk) || hasOpen(disk.pid, child))) return false;
       replace();
       await reopen(disk);
       faultPoint('live-merge.reopened');

@@ -4,7 +4,6 @@
  * other programs pause tapdisks, too.
  */
 import { existsSync, rmSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { log } from '../../src/posix/log.ts';
 import { processState } from '../../src/proc.ts';
 import { processPaths } from '../disks/paths.ts';
@@ -20,7 +19,7 @@ interface KnownTapdisk {
 
 /** The file that marks a paused tapdisk. */
 export function pausedMark(key: string): string {
-  return join(processPaths(key).folder, 'paused');
+  return processPaths(key).paused;
 }
 
 /** Whether a tapdisk is paused. */
@@ -35,13 +34,11 @@ export async function pauseForSpace(
   { pid, minor }: KnownTapdisk,
 ): Promise<boolean> {
   if (minor === undefined || !isProcessOf(key, pid)) return false;
+  if (existsSync(pausedMark(key)) && !hasOpen(pid, path)) return true;
   // Write the mark first, because a paused tapdisk without a mark would never resume.
   writeFileSync(pausedMark(key), '', { mode: 0o600 });
   try {
     await pauseByTapCtl(pid, minor);
-    // A merge below the disk also takes space. And the tapdisk may resume only while no process writes to its
-    // images.
-    await stopWriter(key);
     return true;
   } catch (error) {
     if (!(error instanceof TapCtlError)) throw error;
@@ -62,6 +59,8 @@ export async function resumeTapdisk(
   if (minor === undefined || !existsSync(pausedMark(key)) || !isProcessOf(key, pid)) return true;
   // A paused tapdisk has no image open.
   if (!hasOpen(pid, path)) {
+    // The tapdisk may open its images only while no process writes to them.
+    await stopWriter(key);
     try {
       await tapCtl(['unpause', '-p', String(pid), '-m', String(minor)]);
     } catch (error) {

@@ -70,6 +70,10 @@ export const vhdFileDriver: DiskDriver<TapdiskRecord, TapdiskServer> = {
       tapdisk !== undefined && (await pauseForSpace(key, path, tapdisk)),
     resume: async (key, { path, tapdisk }) =>
       tapdisk !== undefined && (await resumeTapdisk(key, path, tapdisk)),
+    async letPass(key, { path, tapdisk }) {
+      if (tapdisk !== undefined && (await resumeTapdisk(key, path, tapdisk)))
+        await pauseForSpace(key, path, tapdisk);
+    },
   },
   takeConnection: async (_, { pid, minor = 0 }) => connectionSocket({ pid, minor }),
   check({ path }) {

@@ -1,6 +1,9 @@
 /** Disks that released versions started: this version stops and snapshots them, and upgrades their SR. */
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import { diskProcesses, Host, isFree, loopsBelow } from '../datapath/host.ts';
+import { collectGarbage } from '../gc/collector.ts';
 import { gfs2Sr } from '../support/command-line.ts';
 import { checkConsistent } from '../support/consistency.ts';
 import { read } from '../support/disk.ts';
@@ -8,6 +11,7 @@ import { makeEarlier } from '../support/earlier-sr.ts';
 import { Guest } from '../support/guest.ts';
 import { long } from '../support/long.ts';
 import { ReleasedDatapath } from '../support/released-datapath.ts';
+import { mountSmallStorage } from '../support/small-storage.ts';
 import { imageOf, VolumeHost } from '../support/volume-host.ts';
 
 const MiB = 1 << 20;
@@ -78,3 +82,50 @@ it.each([
   checkConsistent(host);
   await host.call('SR.detach', { sr });
 });
+
+it(
+  'a disk that 1b7f3fa has paused resumes after a merge, and its next pause lets it read',
+  long,
+  async () => {
+    using host = new VolumeHost();
+    const storage = mountSmallStorage(join(host.folder, 'storage'), host.path, 512);
+    host.defer(storage.unmount);
+    const sr = await host.makeSr();
+    const {
+      key,
+      uri: [uri = ''],
+    } = await host.makeVolume(BigInt(128 * MiB));
+    const disks = new Host(host.environment.GFS2_SR_RUN_DIR, 'qcow2+file');
+    await released.call('1b7f3fa', 'qcow2+file', 'Datapath.activate', { uri, domain }, host.environment);
+    const guest = new Guest(await disks.socket(uri));
+    const snapshots: string[] = [];
+    for (const byte of [1, 2]) {
+      // The merge makes the parent's file longer than the process knows it.
+      await guest.write(byte, 0, (40 + 2 * byte) * MiB);
+      snapshots.push((await host.call('Volume.snapshot', { sr, key })).key);
+    }
+    const health = async (): Promise<string> => (await host.call('SR.stat', { sr })).health[1];
+    const pause = async (): Promise<void> => {
+      storage.leave(24);
+      await vi.waitFor(async () => expect(await health()).toContain('paused on this host'), 60_000);
+    };
+    await pause();
+    const watcher = (): string => readFileSync(join(disks.run, 'free-space/watcher'), 'utf8');
+    const outdated = watcher();
+    await host.call('Volume.destroy', { sr, key: snapshots[0] ?? '' });
+    while (host.images().length > 2) await collectGarbage(host);
+    expect(watcher()).not.toBe(outdated);
+    await vi.waitFor(async () => expect(await health()).toBe(''), 60_000);
+    storage.makeRoom();
+    await pause();
+    await guest.expect(2, 0, 44 * MiB);
+    await guest.leave();
+    await disks.call('Datapath.deactivate', { uri, domain });
+    expect(
+      read(await host.call('Volume.stat', { sr, key }))
+        .subarray(0, 44 * MiB)
+        .equals(Buffer.alloc(44 * MiB, 2)),
+    ).toBe(true);
+    checkConsistent(host);
+  },
+);

@@ -8,6 +8,8 @@ export interface FakeXenApi extends AsyncDisposable {
   readonly sessions: ReadonlySet<string>;
   /** The uuids of the SRs whose usage it was told to read again. */
   readonly updatedSrs: readonly string[];
+  /** Its calls about tasks, each with its parameters after the session. */
+  readonly taskCalls: readonly (readonly unknown[])[];
 }
 
 /** The record of an SR, with the records of its disks. */
@@ -55,6 +57,7 @@ export async function serveFakeXenApi(
 ): Promise<FakeXenApi> {
   const sessions = new Set<string>();
   const updatedSrs: string[] = [];
+  const taskCalls: unknown[][] = [];
   const answer = ({ method, params }: Request): unknown => {
     const [session = '', value = ''] = params.map((each) => (typeof each === 'string' ? each : undefined));
     if (method === 'session.login_with_password') {
@@ -80,6 +83,10 @@ export async function serveFakeXenApi(
       updatedSrs.push(value.replace('OpaqueRef:', ''));
       return { result: '' };
     }
+    if (method.startsWith('task.')) {
+      taskCalls.push([method, ...params.slice(1)]);
+      return { result: method === 'task.create' ? `OpaqueRef:task-${taskCalls.length}` : '' };
+    }
     if (method === 'PBD.get_all_records') return { result: pbds };
     const secret = secrets.get(value.replace('OpaqueRef:', ''));
     if (secret === undefined) return failure('UUID_INVALID', 'secret', value);
@@ -100,6 +107,7 @@ export async function serveFakeXenApi(
   return {
     sessions,
     updatedSrs,
+    taskCalls,
     [Symbol.asyncDispose]: async () => {
       server.closeAllConnections();
       await new Promise((resolve) => server.close(resolve));

@@ -31,6 +31,13 @@ export class Guest {
     await this.#run('flush', /qemu-io> $/);
   }
 
+  /** Trims a part, as fstrim does. Whole clusters read as zeros then. */
+  async trim(offset: number, length: number): Promise<void> {
+    for (let at = offset; at < offset + length; at += 1 << 30)
+      await this.#run(`discard ${at} ${Math.min(1 << 30, offset + length - at)}`, /discard \d+\/\d+ bytes/);
+    await this.#run('flush', /qemu-io> $/);
+  }
+
   /** Makes sure that a block, or more, has one byte's value. */
   async expect(byte: number, offset: number, length = guestBlock): Promise<void> {
     await this.#run(`read -P ${byte} ${offset} ${length}`, /read \d+\/\d+ bytes/);

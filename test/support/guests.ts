@@ -31,6 +31,11 @@ export class Guests {
     return new Guest(socket, volume.read_write);
   }
 
+  /** The NBD server of a volume's disk, for further clients. */
+  async socket(volume: Volume): Promise<string> {
+    return await this.#disks.socket((await this.stat(volume)).uri[0] ?? '');
+  }
+
   /** Ends both. */
   async stop(volume: Volume, guest: Guest): Promise<void> {
     await guest.leave();

@@ -17,13 +17,13 @@ export interface SmallStorage {
 }
 
 /**
- * Mounts an ext4 of 2 GiB, on which disks are paused below 122 MiB, and go on at 183.
+ * Mounts an ext4. With 2 GiB, disks are paused below 122 MiB, and go on at 183.
  *
  * @param file that takes it, sparse.
  */
-export function mountSmallStorage(file: string, folder: string): SmallStorage {
+export function mountSmallStorage(file: string, folder: string, mebibytes = 2048): SmallStorage {
   writeFileSync(file, '');
-  truncateSync(file, 2048 * MiB);
+  truncateSync(file, mebibytes * MiB);
   execFileSync('mkfs.ext4', ['-q', '-m', '0', '-E', 'lazy_itable_init=1', file]);
   execFileSync('mount', ['-o', 'loop', file, folder]);
   const ballast = join(folder, 'ballast');

@@ -34,12 +34,11 @@ export const mergeFaultPoints = {
 export const runningMergeFaultPoints = {
   qcow2: [
     'merge.recorded',
-    'live-merge.started',
     'merge.begun',
     'merge.written',
-    'live-merge.finalized',
-    'live-merge.dismissed',
-    'live-merge.settled',
+    'live-merge.opened',
+    'live-merge.switched',
+    'live-merge.closed',
     'merge.switching',
     'merge.renamed',
     'merge.rows',

@@ -90,7 +90,7 @@ export async function addOverlayToRunningDisk(
       made.push({ ...image, physicalSize: await makeImage(folder, image, frozen) });
     }
     stopAt(call, 'made');
-    const prepared = await disk.prepare?.(file(overlay));
+    const prepared = await disk.prepare?.(file(overlay), call === 'live-freeze');
     if (prepared === undefined) throw new RangeError(`The disk of ${file(leaf)} gets no other image.`);
     reverter.add(() => prepared.abandon());
     reverter.add(() => undoRename(database, folder, { leaf, frozen, overlay }));
