@@ -16,6 +16,7 @@ import { benchDatapath, datapathScales } from './datapath.ts';
 import { benchImport } from './import.ts';
 import { benchLabDisks } from './lab-disks.ts';
 import type { Comparison, RateComparison } from './measure.ts';
+import { benchMerge } from './merge.ts';
 import { benchMigration } from './migration.ts';
 import { benchMirror } from './mirror.ts';
 import { benchProbe } from './probe.ts';
@@ -91,6 +92,8 @@ const benchmarks: Readonly<Record<string, () => Promise<void>>> = {
       process.stdout.write(`  ${format}: ${before} MiB before, ${after} MiB in the SR\n`);
     }
   },
+  merge: async () =>
+    keep('merge', await benchMerge(size === 'full' ? 5 : 2, size === 'full' ? 1_024 : 128, onDisk)),
   mirror: async () => {
     const [rounds, mebibytes] = size === 'full' ? [5, 4_096] : [2, 512];
     keep('mirror', { 'a running disk is copied': await benchMirror(rounds, mebibytes, onDisk) });

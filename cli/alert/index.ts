@@ -12,12 +12,14 @@ import { type Noted, noteProblems, readNoted } from './noted.ts';
 /** The problems that create a message: its name, and its priority from 1, the most urgent, to 5. */
 const messages: Partial<Record<Problem['kind'], readonly [name: string, priority: number]>> = {
   'lost-disk': ['GFS2_DISK_LOST', 1],
+  damage: ['GFS2_IMAGE_DAMAGED', 1],
   storage: ['GFS2_SR_UNUSABLE', 2],
   full: ['GFS2_SR_FULL', 2],
   cluster: ['GFS2_CLUSTER_INCOMPLETE', 2],
   ha: ['GFS2_HA_INCOMPLETE', 2],
   catalog: ['GFS2_SR_CATALOG', 3],
   'nearly-full': ['GFS2_SR_NEARLY_FULL', 3],
+  coalescing: ['GFS2_COALESCING_FAILED', 3],
   paths: ['GFS2_PATHS_LOST', 3],
 };
 /** All hosts see these problems, so one message for the SR is enough. */
@@ -48,13 +50,15 @@ export async function alert(args: readonly string[], { print }: Terminal): Promi
   const now = new Map<string, Noted>();
   const failures: unknown[] = [];
   for (const problem of problems) {
-    const { kind, sr = '' } = problem;
+    const { kind, sr = '', image } = problem;
     const message = messages[kind];
-    const id = `${kind} ${sr}`;
+    const id = `${kind} ${sr}${image === undefined ? '' : ` ${image}`}`;
     if (message === undefined || now.has(id)) continue;
     now.set(id, before.get(id) ?? 'seen');
     if (before.get(id) !== 'seen') continue;
-    const same = problems.filter((other) => other.kind === kind && (other.sr ?? '') === sr);
+    const same = problems.filter(
+      (other) => other.kind === kind && (other.sr ?? '') === sr && other.image === image,
+    );
     const text = describeProblems(same, srs, plain).join(' ').replaceAll('!! ', '');
     try {
       await withXenApi(limit, (xapi) => tell(xapi, problem, message, text));

@@ -4,6 +4,8 @@
 export const kinds = [
   /** VMs get I/O errors. */
   'lost-disk',
+  /** An image is damaged. */
+  'damage',
   /** An SR cannot be used. */
   'storage',
   /** Disks are paused, or about to be. */
@@ -22,6 +24,8 @@ export const kinds = [
   'hosts',
   /** Some paths to a LUN, or to a host, are lost. */
   'paths',
+  /** A merge keeps failing. */
+  'coalescing',
   /** Garbage is not collected, or not fast enough. */
   'garbage',
   /** A part of the settings file has no effect. */
@@ -33,6 +37,8 @@ export interface Problem {
   readonly kind: (typeof kinds)[number];
   /** The affected SR. */
   readonly sr?: string;
+  /** The uuid of the affected image. */
+  readonly image?: string;
   /** The problem, and how to fix it. */
   readonly sentence: string;
 }

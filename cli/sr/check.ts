@@ -15,6 +15,7 @@ export async function check(args: readonly string[], terminal: Terminal): Promis
       for (const line of linesFor(terminal, sentence, '  ')) print(line);
     }
     if (findings.length === 0) print('The SR is in order.');
+    if (notes.length > 0) print('The images above were not checked.');
   }
   if (findings.length > 0) {
     throw new Error(

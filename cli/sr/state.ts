@@ -49,6 +49,7 @@ function stateOf(sr: AttachedSr, { storage, garbage }: Answers<'storage' | 'garb
       : [...spaceProblems(sr, found.space), problem('paths', found.health[1])]),
     // If the storage fails, its own problem is enough.
     isUsable ? catalogProblem(garbage) : undefined,
+    ...('found' in garbage ? garbage.found.faults : []),
   ];
   const isOutdated = 'found' in garbage && garbage.found.outdated !== undefined;
   const state = 'found' in storage ? storage.found.health[0] : storage.failure;

@@ -6,7 +6,7 @@ import { checkConsistent } from '../support/consistency.ts';
 import { fill, formatOf, read } from '../support/disk.ts';
 import { useImage } from '../support/image-user.ts';
 import { imageOf, VolumeHost } from '../support/volume-host.ts';
-import { allocated, collectGarbage } from './collector.ts';
+import { allocated, collectGarbage, runCollector } from './collector.ts';
 
 const size = 8 << 20;
 const seed = Number(process.env.GFS2_SR_GC_SEED ?? Math.floor(Math.random() * 2 ** 31));
@@ -171,9 +171,11 @@ describe('a tree whose files are not what the catalog says', () => {
       'full-backing-filename'
     ];
     execFileSync('qemu-img', ['rebase', '-u', '-f', 'qcow2', '-b', '/etc/passwd', '-F', 'raw', middle]);
-    expect(await collectGarbage(host)).toBe(
-      `${sr}: 1 images merged, left for later: 1 failed, see the log\n`,
-    );
+    expect(await runCollector(host)).toMatchObject({
+      exitCode: 1,
+      stdout: `${sr}: 1 images merged, left for later: 1 failed, see the log\n`,
+      stderr: expect.stringContaining('names the parent "/etc/passwd"'),
+    });
     expect(read(await host.call('Volume.stat', { sr, key: good })).equals(content)).toBe(true);
   });
 });

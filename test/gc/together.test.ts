@@ -105,7 +105,7 @@ it('is a task that tells how far it is, and leaves all in order when it is cance
   expect((await host.failure('Task.stat', { id })).params[0]).toBe('TaskDoesNotExist');
 });
 
-it('is a failed task when its process was killed, and what its command still does hinders nobody', async () => {
+it('is a failed task when its process was killed, and another host completes its merge', async () => {
   using host = new VolumeHost();
   using other = new VolumeHost(host);
   const sr = await host.makeSr({ 'image-format': 'qcow2' });
@@ -120,8 +120,6 @@ it('is a failed task when its process was killed, and what its command still doe
     'Failed',
     expect.stringContaining('ended before'),
   ]);
-  // Its qemu-img goes on, with the images' locks.
-  expect(await collectGarbage(other)).toBe(`${sr}: 0 images merged, left for later: 1 in use\n`);
   while (!(await collectGarbage(other)).includes('1 images merged')) await sleep(500);
   expect(runs(await other.call('Volume.stat', { sr, key }))).toBe(`1x${8 << 20} 0x${size - (8 << 20)}`);
   checkConsistent(host);

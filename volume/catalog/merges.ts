@@ -21,6 +21,14 @@ export function hasMerge(database: CatalogReader, { parent, child }: Merge): boo
   return statement.get(parent, child) !== undefined;
 }
 
+/** Lists the uuids of the parents of all merges that have started, and not ended. */
+export function listMergeParents(database: CatalogReader): readonly string[] {
+  return database
+    .prepare('SELECT parent FROM merges')
+    .all()
+    .map(({ parent }) => String(parent));
+}
+
 /**
  * Records that the parent's file starts to replace the child's file. Files and rows disagree until
  * {@link removeMerge}.

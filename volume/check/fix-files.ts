@@ -51,7 +51,8 @@ async function fixImage(
       setAside(folder, fix.name);
       return;
     case 'grow':
-      checkChain(folder, fix.chain);
+      // A raw image names no parent, and is too short until it has grown.
+      if (formatDriver(fix.image.format).parents.length > 0) checkChain(folder, fix.chain);
       await formatDriver(fix.image.format).grow(imageFile(folder, fix.image), fix.image.virtualSize, inherit);
       return;
     case 'leaks':

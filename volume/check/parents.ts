@@ -72,7 +72,7 @@ function compareParent(diagnosis: Diagnosis, row: Image, file: GoodFile): void {
 function findDamage(diagnosis: Diagnosis, { name, seen }: ImageFile): void {
   if (seen === undefined || !('damage' in seen.header)) return;
   diagnosis.find({
-    what: `The image ${name} cannot be used (${seen.header.damage.replace(/[.;].*$/s, '')})`,
+    what: `The image ${name} cannot be used (${seen.header.damage.replace(/(;|\.( |$)).*$/s, '')})`,
     advice: 'restore it from a backup, or try qemu-img check -r all on a copy',
   });
 }

@@ -11,10 +11,7 @@ import { addMerge } from '../catalog/merges.ts';
 import { beforeMerge } from '../cbt/index.ts';
 import { writeMergedAttribute, writeVolumeAttribute } from '../images/attributes.ts';
 import { catalogFile, imageFile } from '../layout/sr-folder.ts';
-import { loadProvider } from '../providers/index.ts';
 import { changeCatalog } from '../store/catalog.ts';
-import { neededSpace } from './needed-space.ts';
-import { releaseReserve, sizeOfReserve } from './reserve.ts';
 
 /** Options of a merge. */
 export interface MergeOptions {
@@ -38,21 +35,6 @@ export type MergeOutcome = 'merged' | 'busy' | 'gone' | 'no-space' | 'gave-way';
 
 /** Milliseconds for each attempt to lock the catalog. */
 const catalogTimeout = 500;
-
-/**
- * Checks that the storage has space for a merge. Releases the reserve if the merge needs it.
- *
- * @returns false if there is too little space.
- */
-export async function makeSpace(sr: AttachedSr, images: MergeImages): Promise<boolean> {
-  const { space } = await loadProvider(sr.provider);
-  const { free } = space(sr);
-  const needed = await neededSpace(sr.path, images, free);
-  if (needed <= free) return true;
-  if (needed > free + sizeOfReserve(sr.path)) return false;
-  releaseReserve(sr.path);
-  return true;
-}
 
 /** Records the start of a merge. */
 export async function recordMerge(

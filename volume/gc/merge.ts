@@ -1,25 +1,29 @@
 /** Merges an image into its parent, also below a running disk of this host; see docs/internals/images.md. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import {
+  isDamage,
   type MergePair,
   mayRunHere,
+  noteDamage,
   type RunningDisk,
   withRunningDisk,
 } from '../../datapath/running/index.ts';
 import { formatDriver } from '../../formats/index.ts';
 import { handOverTime, type MergeLock } from '../../formats/locks/index.ts';
 import { syncFile } from '../../src/atomic-file.ts';
-import { PluginError } from '../../src/smapi/errors.ts';
 import type { AttachedSr } from '../attached/attached.ts';
 import { type Image, listChain, listWithDescendants } from '../catalog/images.ts';
 import type { CatalogReader, CatalogWriter } from '../catalog/locked.ts';
 import { findMergeable, type MergeImages } from '../catalog/mergeable.ts';
-import { hasMerge, type Merge, removeMerge } from '../catalog/merges.ts';
+import { type Merge, removeMerge } from '../catalog/merges.ts';
 import { findWriter, type VolumeRow } from '../catalog/volumes.ts';
 import { checkChain } from '../images/chain.ts';
 import { srImage } from '../images/lock.ts';
+import { requireSound } from '../images/soundness.ts';
 import { volumeUri } from '../images/uri.ts';
 import { imageFile } from '../layout/sr-folder.ts';
+import { reserveForMerge } from '../space/merge-space.ts';
+import { reserveSpace } from '../space/reservations.ts';
 import { changeCatalog } from '../store/catalog.ts';
 import { stopAt } from '../trees/merge-fault-points.ts';
 import { canReplaceChild, lockPair, moveToParent, replaceChild } from '../trees/switch.ts';
@@ -27,7 +31,6 @@ import {
   changeCatalogUnlessAborted,
   type MergeOptions,
   type MergeOutcome,
-  makeSpace,
   markMerging,
   recordMerge,
 } from './merge-steps.ts';
@@ -35,9 +38,12 @@ import {
 /** Milliseconds between checks whether another process needs the images. */
 const pollInterval = 50;
 
+type WriteOptions = Parameters<NonNullable<RunningDisk['merging']>['begin']>[1];
+
 /** A recorded merge, with the lock of its images. */
 interface StartedMerge {
   readonly lock: MergeLock;
+  readonly images: MergeImages;
   /** The URI of the running disk that builds on the images. Undefined if none runs. */
   readonly disk: string | undefined;
   /** Copies the child's data into the parent. `lost`: another process needed the disk and stopped the merge. */
@@ -48,26 +54,20 @@ interface StartedMerge {
  * Merges a child into its parent. No other process can use the two images meanwhile, except one running disk of this
  * host that builds on both. Its guest continues.
  *
- * @param interrupted the parent, if this merge was begun before.
  * @throws PluginError `MergeFailed`, `DiskUnresponsive`, `ImageDamaged`, `ImageMissing`, `ToolMissing`,
  * `ImageToolFailed`; NumberedError `NoSpace`; the signal's reason; as changeCatalog.
  */
 export async function mergeImages(
   sr: AttachedSr,
   merge: Merge,
-  interrupted: Image | undefined,
   options: MergeOptions,
 ): Promise<MergeOutcome> {
   const gaveWay = new AbortController();
   const signal = AbortSignal.any([options.signal, gaveWay.signal]);
-  // Leaked clusters can only be freed while no disk uses the parent.
-  const isParentIntact = interrupted === undefined || (await isIntact(sr.path, interrupted, options.signal));
   // Release the locks of the images after the lock of the catalog.
   using opened = new DisposableStack();
   const tryToStart = (): Promise<StartedMerge | MergeOutcome | number> =>
-    changeCatalog(sr, ({ database }) =>
-      start(database, sr, merge, isParentIntact, { ...options, signal }, opened),
-    );
+    changeCatalog(sr, ({ database }) => start(database, sr, merge, { ...options, signal }, opened));
   let started = await tryToStart();
   if (typeof started === 'number') {
     await sleep(started + 1, undefined, { signal }).catch(() => signal.throwIfAborted());
@@ -76,12 +76,13 @@ export async function mergeImages(
   if (typeof started === 'number') return 'busy';
   if (typeof started === 'string') return started;
   stopAt('begun');
-  const { lock } = started;
+  const { lock, images } = started;
   const timer = setInterval(() => {
     if (lock.isRequested()) gaveWay.abort();
   }, pollInterval);
   try {
-    if ((await started.write()) === 'lost') return 'gave-way';
+    const outcome = await started.write().finally(() => reserveSpace(sr.path, images.parent, 0));
+    if (outcome === 'lost') return 'gave-way';
     stopAt('written');
     const written = started;
     return await changeCatalogUnlessAborted(sr, signal, (database) =>
@@ -97,16 +98,20 @@ export async function mergeImages(
   }
 }
 
-/** Whether the tables of an image are intact. The image may be open. Returns false if a process is writing to it. */
-export async function isIntact(folder: string, image: Image, signal: AbortSignal): Promise<boolean> {
-  const { check } = formatDriver(image.format);
-  if (check === undefined) return true;
-  try {
-    const { leaks, corruptions } = await check(imageFile(folder, image), [], signal);
-    return leaks + corruptions === 0;
-  } catch (error) {
-    if (!(error instanceof PluginError)) throw error;
-    return false;
+/** A damaged parent would lose more data, and a damaged child would spoil its parent. Also frees the leaks of a merge that was stopped. */
+async function prepare(
+  folder: string,
+  images: MergeImages,
+  { inherit, signal }: WriteOptions,
+): Promise<void> {
+  for (const image of [images.child, images.parent]) {
+    const path = imageFile(folder, image);
+    const leaks = await requireSound(folder, image, inherit, signal).catch((error: unknown) => {
+      if (isDamage(error)) noteDamage({ path, sentence: error.message });
+      throw error;
+    });
+    if (leaks > 0 && image === images.parent)
+      await formatDriver(image.format).freeLeaks?.(path, inherit, signal);
   }
 }
 
@@ -115,7 +120,6 @@ async function start(
   database: CatalogWriter,
   sr: AttachedSr,
   merge: Merge,
-  isParentIntact: boolean,
   options: MergeOptions,
   opened: DisposableStack,
 ): Promise<StartedMerge | MergeOutcome | number> {
@@ -140,22 +144,19 @@ async function start(
   }
   opened.use(lock);
   checkChain(sr.path, listChain(database, images.child));
-  if (!(await makeSpace(sr, images))) return 'no-space';
+  if (!(await reserveForMerge(database, sr, images))) return 'no-space';
   const writeOptions = { ...options, inherit: lock.descriptors };
   if (writer === undefined) {
-    const isRepeated = hasMerge(database, merge);
     await record(database, sr.path, images);
-    return { lock, disk: undefined, write: () => writeOffline(sr.path, images, isRepeated, writeOptions) };
+    return { lock, images, disk: undefined, write: () => writeOffline(sr.path, images, writeOptions) };
   }
   if (!canReplaceChild(sr.path, images)) return 'busy';
   const disk = volumeUri(sr.path, writer);
   lock.setWriter(writer.image.uuid);
   const write = await withRunningDisk(disk, (running) =>
-    startBelowDisk(running, toPair(sr.path, images), isParentIntact, writeOptions, () =>
-      record(database, sr.path, images),
-    ),
+    startBelowDisk(running, sr.path, images, writeOptions, () => record(database, sr.path, images)),
   );
-  return write === undefined || write === 'busy' ? 'busy' : { lock, disk, write };
+  return write === undefined || write === 'busy' ? 'busy' : { lock, images, disk, write };
 }
 
 /** Milliseconds for which a disk above a merge may still be on its way to another host. */
@@ -172,28 +173,29 @@ async function record(database: CatalogWriter, folder: string, images: MergeImag
 
 async function startBelowDisk(
   { merging }: RunningDisk,
-  pair: MergePair,
-  isParentIntact: boolean,
-  writeOptions: Parameters<NonNullable<RunningDisk['merging']>['begin']>[1],
-  recordStart: () => Promise<void>,
-): Promise<StartedMerge['write'] | 'busy'> {
-  if (merging === undefined) return 'busy';
-  if (merging.isWritten(pair)) return async () => 'written';
-  if (!isParentIntact) return 'busy';
-  await recordStart();
-  return await merging.begin(pair, writeOptions);
-}
-
-async function writeOffline(
   folder: string,
   images: MergeImages,
-  isRepeated: boolean,
-  writeOptions: Parameters<NonNullable<RunningDisk['merging']>['begin']>[1],
-): Promise<'written'> {
+  options: WriteOptions,
+  recordStart: () => Promise<void>,
+): Promise<StartedMerge['write'] | 'busy'> {
+  const pair = toPair(folder, images);
+  if (merging === undefined) return 'busy';
+  if (merging.isWritten(pair)) return async () => 'written';
+  await recordStart();
+  const write = await merging.begin(pair, options);
+  if (write === 'busy') return write;
+  return async () => {
+    await prepare(folder, images, options);
+    const outcome = await write();
+    syncFile(pair.parent);
+    return outcome;
+  };
+}
+
+async function writeOffline(folder: string, images: MergeImages, options: WriteOptions): Promise<'written'> {
   const { parent, child } = toPair(folder, images);
-  if (isRepeated)
-    await formatDriver(images.parent.format).freeLeaks?.(parent, writeOptions.inherit, writeOptions.signal);
-  await formatDriver(images.child.format).mergeIntoParent?.(child, parent, writeOptions);
+  await prepare(folder, images, options);
+  await formatDriver(images.child.format).mergeIntoParent?.(child, parent, options);
   syncFile(parent);
   return 'written';
 }
@@ -241,7 +243,7 @@ async function cancel(
     const images = findMergeable(database, merge);
     if (images === undefined || isRequested) return;
     const { freeLeaks } = formatDriver(images.parent.format);
-    if (disk === undefined) await freeLeaks?.(imageFile(sr.path, images.parent), lock.descriptors);
+    await freeLeaks?.(imageFile(sr.path, images.parent), lock.descriptors);
     removeMerge(database, merge);
   });
 }

@@ -1,10 +1,11 @@
 /** The garbage of SRs, and the pending tasks of this host. */
 import { type AttachedSr, findAttached, listAttached } from '../attached/attached.ts';
 import { measureDepth } from '../catalog/images.ts';
+import { type ImageFault, listImageFaults } from '../health/image-faults.ts';
 import { readCatalog } from '../store/catalog.ts';
 import { describeOutdated } from '../store/refuse-outdated.ts';
 import { findTask, isPending, listTasks } from '../tasks/record.ts';
-import { listWork } from './work.ts';
+import { hasGrown, listWork } from './work.ts';
 
 /** The garbage of an SR. */
 export interface Garbage {
@@ -17,6 +18,7 @@ export interface Garbage {
    * format.
    */
   readonly outdated: string | undefined;
+  readonly faults: readonly ImageFault[];
 }
 
 /** A task of this host that has not ended. */
@@ -44,9 +46,10 @@ export async function measureGarbage(sr: AttachedSr, timeout: number): Promise<G
     ({ database, format }) => {
       const { merges, leaves } = listWork(database, sr.path);
       return {
-        mergeable: merges.length + leaves.length,
+        mergeable: merges.length + leaves.filter((leaf) => hasGrown(sr.path, leaf)).length,
         depth: measureDepth(database),
         outdated: describeOutdated(sr, format),
+        faults: listImageFaults(database, sr),
       };
     },
     { timeout },

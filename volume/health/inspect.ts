@@ -6,12 +6,15 @@ import { type Catalog, readCatalog } from '../store/catalog.ts';
 import { describeOutdated } from '../store/refuse-outdated.ts';
 import { describeSr } from './description.ts';
 import { watchHealth } from './health-watch.ts';
+import { listImageFaults } from './image-faults.ts';
 import { describeFreeSpace, describeLostDisks } from './running-disks.ts';
 
 /**
  * Milliseconds to wait for the catalog's lock. After that, this call reports what the other calls wait for.
  */
 const timeout = 20_000;
+/** `gfs2-sr` lists all of them. */
+const mostFaults = 3;
 
 /**
  * Describes an attached SR with its health. If the SR is unreachable or not writable, uses its last known
@@ -30,7 +33,12 @@ export async function inspectSr(attached: AttachedSr): Promise<SrStat> {
   try {
     const catalog = await readCatalog(
       attached,
-      ({ identity, destroying, format }) => ({ identity, destroying, format }),
+      ({ database, identity, destroying, format }) => ({
+        identity,
+        destroying,
+        format,
+        faults: listImageFaults(database, attached),
+      }),
       { evenDestroying: true, timeout },
     );
     const space = measure(attached, provider.space);
@@ -41,6 +49,7 @@ export async function inspectSr(attached: AttachedSr): Promise<SrStat> {
       withSentences(health, [
         describeOutdated(attached, catalog.format),
         describeLostDisks(attached),
+        ...catalog.faults.slice(0, mostFaults).map(({ sentence }) => sentence),
         describeFreeSpace(attached, space),
       ]),
     );

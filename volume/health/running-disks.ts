@@ -17,6 +17,7 @@ import { formatSize } from '../../src/size.ts';
 import type { AttachedSr } from '../attached/attached.ts';
 import { imagesFolder } from '../layout/sr-folder.ts';
 import type { Space } from '../providers/index.ts';
+import { readGcNotes } from '../store/gc-notes.ts';
 
 /** The images of an SR whose disks are paused on this host until the SR has free space. */
 export function listPausedImages(sr: Pick<AttachedSr, 'path'>): readonly string[] {
@@ -70,7 +71,8 @@ export function describeFreeSpace(sr: Pick<AttachedSr, 'path' | 'uuid'>, space: 
     const enough = formatBytes(arrayThresholds(total).high);
     return `The array has only ${formatBytes(array.free ?? 0)} left for the SR's LUN ${array.lun}. ${disks} until it has ${enough}. Raw disks cannot be paused, and get I/O errors when no space is left. Add space to the LUN's pool on the array. Or destroy snapshots or volumes, and run gfs2-sr gc run ${sr.uuid} and then gfs2-sr sr trim ${sr.uuid}.`;
   }
-  return `The SR is full, with ${formatSize(space.free)} left. ${disks} until ${formatBytes(high)} are free. Raw disks cannot be paused, and get I/O errors when no space is left. Destroy snapshots or volumes and run gfs2-sr gc run ${sr.uuid}, or grow the SR.`;
+  const { advice } = readGcNotes(sr.uuid);
+  return `The SR is full, with ${formatSize(space.free)} left. ${disks} until ${formatBytes(high)} are free. Raw disks cannot be paused, and get I/O errors when no space is left. Destroy snapshots or volumes and run gfs2-sr gc run ${sr.uuid}, or grow the SR.${advice === undefined ? '' : ` ${advice}`}`;
 }
 
 /** Describes a space warning of the array below an SR, before any disk is paused. */

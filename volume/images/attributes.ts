@@ -12,6 +12,8 @@ const attribute = 'user.gfs2-sr.volume';
  * later, and the change count of the catalog.
  */
 const mergedAttribute = 'user.gfs2-sr.merged';
+/** Says that the file stores no zeros. It repeats the attribute above, so that the merge of an earlier version makes it invalid. */
+const thinAttribute = 'user.gfs2-sr.thin';
 /**
  * The maximum bytes of a name, and the maximum number of keys. Some filesystems have only 4 KiB for all attributes of
  * a file.
@@ -30,7 +32,23 @@ export function writeVolumeAttribute(file: string, value: VolumeAttribute): void
  * @param changes the change count of the catalog.
  */
 export function writeMergedAttribute(file: string, uuid: string, changes: number): void {
+  const wasThin = isKnownThin(file);
   setAttribute(file, mergedAttribute, `${uuid} ${changes}`);
+  if (wasThin) noteThin(file);
+}
+
+/** Whether a host has examined an image for stored zeros. */
+export function isKnownThin(file: string): boolean {
+  return withFile(file, (fd) => posix().getXattr(fd, thinAttribute) === lastMerge(fd));
+}
+
+export function noteThin(file: string): void {
+  withFile(file, (fd) => posix().setXattr(fd, thinAttribute, lastMerge(fd)));
+}
+
+function lastMerge(fd: number): string {
+  const text = posix().getXattr(fd, mergedAttribute);
+  return typeof text === 'string' ? text : 'none';
 }
 
 /** Reads this change count from an open image. Undefined if the attribute belongs to another uuid. */
@@ -41,9 +59,14 @@ export function readMergedAttribute(fd: number, uuid: string): number | undefine
 }
 
 function setAttribute(file: string, name: string, text: string): void {
+  withFile(file, (fd) => posix().setXattr(fd, name, text));
+}
+
+/** Runs an action on the descriptor of an image's file. */
+export function withFile<T>(file: string, use: (fd: number) => T): T {
   const fd = openSync(file, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK);
   try {
-    posix().setXattr(fd, name, text);
+    return use(fd);
   } finally {
     closeSync(fd);
   }

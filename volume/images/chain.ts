@@ -1,3 +1,4 @@
+import { truncated } from '../../formats/driver/truncated.ts';
 import { formatDriver } from '../../formats/index.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
 import type { Image } from '../catalog/images.ts';
@@ -16,14 +17,19 @@ export function checkChain(folder: string, chain: readonly Image[]): void {
 }
 
 /**
- * Checks the header of one image. This suffices before it gets a child, because its ancestors are not opened then.
+ * Checks the header and the length of one image. This suffices before it gets a child, because its ancestors are not opened then.
  */
 export function checkImage(folder: string, image: Image, parent: Image | undefined): void {
   const file = imageFile(folder, image);
   const expected = parent === undefined ? undefined : { name: imageName(parent), format: parent.format };
   let found: { readonly name: string; readonly format: string | undefined } | undefined;
   try {
-    found = formatDriver(image.format).readHeader(file).backing;
+    const driver = formatDriver(image.format);
+    const { backing, size } = driver.readHeader(file);
+    found = backing;
+    driver.requireWhole(file);
+    if (driver.noteSize !== undefined && size < image.virtualSize)
+      throw truncated(file, Number(size), Number(image.virtualSize));
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
     throw imageMissing(file);

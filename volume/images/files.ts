@@ -1,6 +1,7 @@
 /** The files of images, of any format. */
 import { closeSync, constants, fchmodSync, fsyncSync, openSync, rmSync } from 'node:fs';
 import { dirname } from 'node:path';
+import { formatOfName } from '../../formats/chain/index.ts';
 import { formatDriver } from '../../formats/index.ts';
 import { makeDiskFile, removeDiskFile } from '../../formats/locks/index.ts';
 import { syncDirectory } from '../../src/atomic-file.ts';
@@ -43,6 +44,8 @@ export function removeImageFile(folder: string, image: Pick<Image, 'uuid' | 'for
 export function markFrozen(file: string, frozen: boolean): void {
   const fd = openSync(file, constants.O_RDONLY | constants.O_NOFOLLOW);
   try {
+    const format = formatOfName(file);
+    if (frozen && format !== undefined) formatDriver(format).noteSize?.(file);
     fchmodSync(fd, frozen ? 0o400 : 0o600);
     fsyncSync(fd);
   } finally {

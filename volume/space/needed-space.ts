@@ -1,5 +1,4 @@
-import { type HeldPart, listHeld } from '../../formats/index.ts';
-import type { Image } from '../catalog/images.ts';
+import { formatDriver, type HeldPart, listHeld } from '../../formats/index.ts';
 import type { MergeImages } from '../catalog/mergeable.ts';
 import { allocatedSize } from '../images/allocation.ts';
 import { imageFile } from '../layout/sr-folder.ts';
@@ -8,6 +7,8 @@ import { imageFile } from '../layout/sr-folder.ts';
 const margin = 512n << 10n;
 /** Tables take at most 1/256 of the data that they describe. */
 const tablesPart = 256n;
+/** A trimmed part takes 1/8192 of its length in tables. */
+const zerosPart = 8192;
 
 /**
  * Calculates the bytes that a merge needs on the storage. Only data that the parent does not hold yet needs space.
@@ -25,17 +26,41 @@ export async function neededSpace(
 ): Promise<bigint> {
   const most = withTables(allocatedSize(imageFile(folder, child)) ?? 0n);
   if (most <= free) return most;
-  const beyond = BigInt(countBeyond(await listData(folder, child), await listData(folder, parent)));
-  return beyond === 0n ? 0n : withTables(beyond);
+  const above = await listHeld(child.format, imageFile(folder, child));
+  const below = await listHeld(parent.format, imageFile(folder, parent));
+  const [data, zeros] = [above.filter(({ isData }) => isData), above.filter(({ isData }) => !isData)];
+  const beyond =
+    countBeyond(
+      data,
+      below.filter(({ isData }) => isData),
+    ) + Math.ceil(countBeyond(zeros, below) / zerosPart);
+  return beyond === 0 ? 0n : withTables(BigInt(beyond));
+}
+
+/** Estimates the bytes that a merge frees. The images may be in use. Undefined if only the sizes of their files tell that. */
+export function estimateFreed(folder: string, { parent, child }: MergeImages): number | undefined {
+  if (parent.format !== child.format) return undefined;
+  const [above, below] = [imageFile(folder, child), imageFile(folder, parent)];
+  const freed = formatDriver(child.format).estimateFreed?.(above, below);
+  return freed === undefined ? undefined : Math.min(freed, Number(allocatedSize(below) ?? 0n));
+}
+
+/** The same, but always with an answer. A merge reports the errors of its images itself. */
+export function guessFreed(folder: string, images: MergeImages): number {
+  try {
+    return estimateFreed(folder, images) ?? guessByCatalog(images);
+  } catch {
+    return 0;
+  }
+}
+
+/** Does not touch the files. */
+export function guessByCatalog({ parent, child }: MergeImages): number {
+  return Math.min(Number(parent.physicalSize), Number(child.physicalSize));
 }
 
 function withTables(bytes: bigint): bigint {
   return bytes + bytes / tablesPart + margin;
-}
-
-async function listData(folder: string, image: Image): Promise<readonly HeldPart[]> {
-  const held = await listHeld(image.format, imageFile(folder, image));
-  return held.filter(({ isData }) => isData);
 }
 
 /** Counts the bytes of `parts` that are not in `others`. Both lists are sorted and have no overlaps. */

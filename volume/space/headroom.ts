@@ -2,32 +2,26 @@
  * Protects the headroom of running disks. Disks are paused if an SR has less free space than this, so copies must not
  * use it. They also leave the space that paused disks need to resume.
  */
-import { closeSync, constants, openSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { freeSpaceReader, pauseThresholds, untilNextCheck } from '../../datapath/running/index.ts';
-import { sumOf } from '../../formats/tools/data-size.ts';
-import { posix } from '../../src/posix/index.ts';
 import { formatSize } from '../../src/size.ts';
 import { NumberedError } from '../../src/smapi/errors.ts';
-import { type Intent, listIntents } from '../catalog/intents.ts';
 import type { CatalogReader } from '../catalog/locked.ts';
-import { imageFile } from '../layout/sr-folder.ts';
-import { allocatedSize } from './allocation.ts';
+import { countReserved } from './reservations.ts';
 
-/** Set on the target of a copy: the bytes that it will take. */
-const attribute = 'user.gfs2-sr.reserved';
+export { reserveSpace } from './reservations.ts';
 
 /** Free space for copies of disks. */
 export interface CopySpace {
   /** Bytes that are free for new copies. */
   readonly free: number;
-  /** Bytes that running copies on any host still need. */
+  /** Bytes that running copies and merges on any host still need. */
   readonly reserved: number;
 }
 
 /** Determines the free space of an SR for copies. */
 export async function findCopySpace(database: CatalogReader, folder: string): Promise<CopySpace> {
-  const reserved = sumOf(listIntents(database).map((image) => readReserved(folder, image)));
+  const reserved = countReserved(database, folder);
   const space = await freeSpaceReader(folder)();
   const free = space === undefined ? 0 : space.free - pauseThresholds(space.total).high - reserved;
   return { free: Math.max(0, free), reserved };
@@ -57,11 +51,6 @@ export function describeShortage(what: string, bytes: number, { free, reserved }
 
 function toText(bytes: number): string {
   return formatSize(BigInt(Math.ceil(bytes)));
-}
-
-/** Reserves space for a new image, so that other copies do not use it. Pass 0 once the image is complete. */
-export function reserveSpace(folder: string, image: Intent, bytes: number): void {
-  withImage(folder, image, (fd) => posix().setXattr(fd, attribute, String(Math.ceil(bytes))));
 }
 
 /**
@@ -104,25 +93,4 @@ async function watchHeadroom(folder: string, ended: AbortSignal, full: AbortCont
 
 function tooLittleSpace(what: string): NumberedError {
   return new NumberedError(44, 'NoSpace', `${what}. Enlarge the SR, or destroy volumes there.`);
-}
-
-/** Returns the bytes that the target of a copy will still take. */
-function readReserved(folder: string, image: Intent): number {
-  const text = withImage(folder, image, (fd) => posix().getXattr(fd, attribute));
-  const bytes = typeof text === 'string' ? Number(text) : 0;
-  return bytes > 0 ? Math.max(0, bytes - Number(allocatedSize(imageFile(folder, image)) ?? 0n)) : 0;
-}
-
-function withImage<T>(folder: string, image: Intent, use: (fd: number) => T): T | undefined {
-  let fd: number;
-  try {
-    fd = openSync(imageFile(folder, image), constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK);
-  } catch {
-    return undefined;
-  }
-  try {
-    return use(fd);
-  } finally {
-    closeSync(fd);
-  }
 }
