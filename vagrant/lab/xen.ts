@@ -55,6 +55,8 @@ async function startDaemons(machine: Machine): Promise<void> {
         'mount --bind /mnt /usr/lib/modules; }; ' +
         'cp -rn /opt/lab/tools/etc/xen /opt/lab/tools/etc/init.d /etc; mkdir -p /var/lib/xen /var/log/xen/console; ' +
         'echo XENCONSOLED_ARGS=--log=guest >/etc/default/xen; ' +
+        // Xen's daemons have only an init script.
+        'rm -f /etc/systemd/system-generators/systemd-sysv-generator; ' +
         'systemctl daemon-reload; systemctl start xen && modprobe xen-blkback',
     ],
     { timeout: 120_000 },
