@@ -14,6 +14,7 @@ import { killImages } from './k-kill-images.ts';
 import { live } from './l-live.ts';
 import { xen } from './m-xen.ts';
 import { race } from './n-race.ts';
+import { nightly } from './nightly.ts';
 import { full } from './o-full.ts';
 import { upgrade } from './p-upgrade.ts';
 import { storageFence } from './q-storage-fence.ts';
@@ -60,4 +61,5 @@ export const catalogue: readonly Scenario[] = [
   switchRestart,
   ups,
   coldStart,
+  nightly,
 ];

@@ -1,14 +1,13 @@
 import { strict as assert } from 'node:assert';
-import { startWithXen } from '../lab/xen.ts';
 import type { Scenario, Stage } from './scenario.ts';
-import { stopCluster } from './support/cluster.ts';
 import { readDigest, writeData } from './support/data.ts';
+import { becomeDom0 } from './support/dom0.ts';
 import type { Host } from './support/host.ts';
 import type { Volume } from './support/smapi.ts';
 import { type ActiveDisk, activate, attachSr, detachSr, type ImageFormat, type Sr } from './support/sr.ts';
 import { createVolume, temporarySr } from './support/temporary-sr.ts';
 import { expectNoTraces } from './support/traces.ts';
-import { type GuestDisk, GuestWriter, XenGuest } from './support/xen-guest.ts';
+import { type GuestDisk, GuestWriter, guestDisk, XenGuest } from './support/xen-guest.ts';
 
 const mebibyte = 1_048_576n;
 
@@ -21,22 +20,7 @@ export const xen: Scenario = {
   async run(stage) {
     const { hosts, host, target, step, afterwards } = stage;
     const dom0 = host(2);
-    await step(`${dom0.name} starts with Xen`, async () => {
-      const { machine } = dom0;
-      await leaveCluster(dom0);
-      await machine.powerCut();
-      const { undo } = await startWithXen(machine);
-      afterwards(async () => {
-        if (await machine.hasPower()) {
-          await leaveCluster(dom0).catch(() => {});
-          await machine.powerCut();
-        }
-        await undo();
-        await machine.start();
-      });
-      const version = await dom0.sh('xl info | grep -E "^(xen_version|total_memory|free_memory)"');
-      return version.trim().replaceAll(/\s*\n/g, ', ').replaceAll(/ +: /g, ' ');
-    });
+    await becomeDom0(stage, dom0);
     await stage.haveCluster();
     let guest: XenGuest | undefined;
     await step('a guest without disks', async () => {
@@ -71,12 +55,6 @@ export const xen: Scenario = {
     });
   },
 };
-
-/** Others would fence a member that loses its power, and one that starts with Xen is late for a cluster at first. */
-async function leaveCluster(host: Host): Promise<void> {
-  await stopCluster(host);
-  await host.exec(['systemctl', 'disable', '--quiet', 'corosync', 'dlm'], { expect: 'any' });
-}
 
 /** A guest's disk by blkback: hot plug, live snapshot, merge and growth, and hand-over. */
 async function useByBlkback(
@@ -222,13 +200,6 @@ async function loseGuest({ host, step }: Stage, dom0: Host, guest: XenGuest, sr:
     await host(1).call('Volume.destroy', { sr: sr.uuid, key: volume.key });
     return `the next one reads what it wrote; before, it got: ${refused.sentence}`;
   });
-}
-
-function guestDisk({ xenDisk }: ActiveDisk, name: string, backend: GuestDisk['backend']): GuestDisk {
-  const { params, backend_type } = xenDisk ?? {};
-  assert(params !== undefined, 'attach gave no XenDisk');
-  assert.equal(backend_type, 'vbd');
-  return { params, name, backend };
 }
 
 async function stat(host: Host, sr: Sr, { key }: Volume): Promise<Volume> {

@@ -4,6 +4,7 @@ import { strict as assert } from 'node:assert';
 import { tool } from '../../lab/tool.ts';
 import { eventually } from './eventually.ts';
 import type { Host } from './host.ts';
+import type { ActiveDisk } from './sr.ts';
 
 /** A disk of a guest: what Datapath.attach said, and the name that the guest knows it by. */
 export interface GuestDisk {
@@ -11,6 +12,13 @@ export interface GuestDisk {
   /** `xvda`. */
   readonly name: string;
   readonly backend: 'phy' | 'qdisk';
+}
+
+export function guestDisk({ xenDisk }: ActiveDisk, name: string, backend: GuestDisk['backend']): GuestDisk {
+  const { params, backend_type } = xenDisk ?? {};
+  assert(params !== undefined, 'attach gave no XenDisk');
+  assert.equal(backend_type, 'vbd');
+  return { params, name, backend };
 }
 
 /** Seconds for a guest to start, and for a command in it. */
