@@ -2,29 +2,36 @@
  * Finds paused disks whose guests are being shut down. blkback waits for their requests in dom0's only xenwatch thread, and no VM of
  * the host gets a device meanwhile.
  */
-import { existsSync } from 'node:fs';
 import { hostPaths } from '../../src/host-paths.ts';
-import { readText } from '../../src/proc.ts';
+import { listProcesses, processState, readText } from '../../src/proc.ts';
 import { listBackEnds } from '../block-device/back-ends.ts';
 import type { WrittenDisk } from './written-disks.ts';
 
 /** Milliseconds for xenstore to answer. */
 const timeout = 5_000;
 
-/** Lists the disks whose devices have waiting requests, and no back end that is online. */
+/** Lists the disks whose devices have waiting requests, and a back end that closes. */
 export async function listClosing(disks: readonly WrittenDisk[]): Promise<readonly WrittenDisk[]> {
-  if (!existsSync(`${hostPaths.sys}/bus/xen-backend`)) return [];
   const backEnds = listBackEnds();
   const waiting = disks.flatMap((disk) => {
     const folder = `${hostPaths.sys}/class/block/${disk.guestDevice}`;
     if (!/[1-9]/.test(readText(`${folder}/inflight`) ?? '')) return [];
     const device = readText(`${folder}/dev`);
-    // The kernel removes the files of a back end before it waits for the requests.
     return [{ disk, names: backEnds.filter((each) => each.device === device).map(({ name }) => name) }];
   });
   const online = await listOnline(waiting.flatMap(({ names }) => names));
   if (online === undefined) return [];
-  return waiting.filter(({ names }) => !names.some((name) => online.includes(name))).map(({ disk }) => disk);
+  // The kernel can remove the files of a back end before it waits. But other users of a device have no back end either.
+  const isBlocked = waiting.some(({ names }) => names.length === 0) && isXenwatchBlocked();
+  return waiting
+    .filter(({ names }) => (names.length === 0 ? isBlocked : !names.some((name) => online.includes(name))))
+    .map(({ disk }) => disk);
+}
+
+function isXenwatchBlocked(): boolean {
+  return listProcesses().some(
+    (pid) => readText(`/proc/${pid}/comm`) === 'xenwatch' && processState(pid) === 'D',
+  );
 }
 
 /** Undefined if xenstore does not answer. */
