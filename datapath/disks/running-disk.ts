@@ -30,6 +30,8 @@ export interface MergeOptions {
   readonly rate: number | undefined;
   /** Receives the progress, from 0 to 1. */
   readonly onProgress: (progress: number) => void;
+  /** Runs before the first write, without the disk's state. */
+  readonly prepare: () => Promise<void>;
 }
 
 /**

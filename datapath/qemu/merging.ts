@@ -24,6 +24,7 @@ export function qemuMerging(disk: LiveDisk): DiskMerging {
     async begin(pair, options) {
       if (!(await withLiveDisk(disk, (qmp) => canBegin(disk, qmp, pair)))) return 'busy';
       return async () => {
+        await options.prepare();
         await formatDriver('qcow2').mergeIntoParent?.(pair.child, pair.parent, {
           ...options,
           direct: disk.io.direct,

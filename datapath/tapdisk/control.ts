@@ -115,11 +115,12 @@ function isBelow({ path }: LiveTapdisk, { parent, child }: MergePair): boolean {
 
 async function write(
   { parent, child }: MergePair,
-  { inherit, signal, rate, onProgress }: MergeOptions,
+  { inherit, signal, rate, onProgress, prepare }: MergeOptions,
   writer: number,
 ): Promise<'written' | 'lost'> {
   let hasEnded = false;
   try {
+    await prepare();
     const how = { inherit: [...inherit, writer], signal, rate, onProgress };
     await formatDriver('vhd').mergeIntoParent?.(child, parent, how);
   } catch (error) {

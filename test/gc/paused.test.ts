@@ -118,7 +118,7 @@ it('a paused disk goes on when garbage collection has merged images of another, 
 });
 
 it.skipIf(!hasBlktap)(
-  `a merge below a disk in vhd is given up when the disk is paused, and done when it goes on${needsBlktap}`,
+  `a merge below a disk in vhd is given up when the disk resumes, and done by the next pass${needsBlktap}`,
   async () => {
     const sr = await volumes.makeSr({ 'image-format': 'vhd' });
     const { key } = await volumes.makeVolume(BigInt(512 * MiB));
@@ -137,11 +137,13 @@ it.skipIf(!hasBlktap)(
     while (collector.exitCode === null && !stopVhdUtil(volumes.path)) await sleep(1);
     expect(collector.exitCode).toBeNull();
     const writer = startWriter(await disks.socket(uri), 7, 200);
+    await vi.waitFor(
+      async () => expect((await healthOf(sr))[1]).toMatch(/One running disk is paused/),
+      45_000,
+    );
+    storage.makeRoom();
     expect(await collected).toEqual([0, null]);
     expect(volumes.images()).toHaveLength(3);
-    expect((await healthOf(sr))[1]).toMatch(/One running disk is paused/);
-    expect(await collectGarbage(volumes)).toBe(`${sr}: 0 images merged, left for later: 1 in use\n`);
-    storage.makeRoom();
     expect(await writer.written).toEqual({ exitCode: 0, said: expect.not.stringMatching(/fail|error/i) });
     expect(await collectGarbage(volumes)).toBe(`${sr}: 1 images merged\n`);
     expect(hasWritten(await disks.socket(uri), 7, 200)).toBe(true);
@@ -156,6 +158,31 @@ it.skipIf(!hasBlktap)(
         `0x${96 * MiB}`,
       ].join(' '),
     );
+    checkConsistent(volumes);
+  },
+);
+
+it.skipIf(!hasBlktap)(
+  `a paused disk in vhd resumes after its own image is merged${needsBlktap}`,
+  async () => {
+    const sr = await volumes.makeSr({ 'image-format': 'vhd' });
+    const { key } = await makeFilled(96);
+    const snapshot = await volumes.call('Volume.snapshot', { sr, key });
+    const volume = await volumes.call('Volume.stat', { sr, key });
+    fill(volume, 2, 0, 96 * MiB);
+    const disks = new Host(volumes.environment.GFS2_SR_RUN_DIR, 'vhd+file');
+    const disk = { uri: volume.uri[0] ?? '', domain: '5' };
+    await disks.call('Datapath.activate', disk);
+    storage.leave(110);
+    await vi.waitFor(
+      async () => expect((await healthOf(sr))[1]).toMatch(/One running disk is paused/),
+      45_000,
+    );
+    await volumes.call('Volume.destroy', { sr, key: snapshot.key });
+    expect(await collectGarbage(volumes)).toBe(`${sr}: 1 images merged\n`);
+    await vi.waitFor(async () => expect(await healthOf(sr)).toEqual(['Healthy', '']), 45_000);
+    expect(hasWritten(await disks.socket(disk.uri), 2, 96)).toBe(true);
+    await disks.call('Datapath.detach', disk);
     checkConsistent(volumes);
   },
 );

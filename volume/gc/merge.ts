@@ -8,7 +8,7 @@ import {
   type RunningDisk,
   withRunningDisk,
 } from '../../datapath/running/index.ts';
-import { formatDriver } from '../../formats/index.ts';
+import { formatDriver, type Inherited } from '../../formats/index.ts';
 import { handOverTime, type MergeLock } from '../../formats/locks/index.ts';
 import { syncFile } from '../../src/atomic-file.ts';
 import type { AttachedSr } from '../attached/attached.ts';
@@ -38,7 +38,7 @@ import {
 /** Milliseconds between checks whether another process needs the images. */
 const pollInterval = 50;
 
-type WriteOptions = Parameters<NonNullable<RunningDisk['merging']>['begin']>[1];
+type WriteOptions = MergeOptions & { readonly inherit: Inherited };
 
 /** A recorded merge, with the lock of its images. */
 interface StartedMerge {
@@ -182,10 +182,9 @@ async function startBelowDisk(
   if (merging === undefined) return 'busy';
   if (merging.isWritten(pair)) return async () => 'written';
   await recordStart();
-  const write = await merging.begin(pair, options);
+  const write = await merging.begin(pair, { ...options, prepare: () => prepare(folder, images, options) });
   if (write === 'busy') return write;
   return async () => {
-    await prepare(folder, images, options);
     const outcome = await write();
     syncFile(pair.parent);
     return outcome;
