@@ -93,7 +93,7 @@ const benchmarks: Readonly<Record<string, () => Promise<void>>> = {
     }
   },
   merge: async () =>
-    keep('merge', await benchMerge(size === 'full' ? 5 : 2, size === 'full' ? 1_024 : 128, onDisk)),
+    keep('merge', await benchMerge(size === 'full' ? 4 : 2, size === 'full' ? 256 : 64, onDisk)),
   mirror: async () => {
     const [rounds, mebibytes] = size === 'full' ? [5, 4_096] : [2, 512];
     keep('mirror', { 'a running disk is copied': await benchMirror(rounds, mebibytes, onDisk) });

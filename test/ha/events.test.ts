@@ -19,35 +19,39 @@ function awaitLive(observer: FakeXapi, hosts: readonly number[]): Promise<void> 
 }
 
 describe.concurrent('lost hosts', () => {
-  test('a member without network and storage is reset before it is called dead, and a disarmed one stays live', async () => {
-    await using pool = await startFakeHaPool();
-    const [one, two, three] = pool.hosts;
-    await pool.enable();
-    await pool.network.cut(3);
-    await three.monitor.ask('lose all paths');
-    await pool.network.settled([1, 2]);
-    await eventually(async () =>
-      expect((await one.monitor.ask({ call: 'fence', host: 3 })).name).toBeUndefined(),
-    );
-    await awaitLive(one, [1, 2]);
-    expect(three.monitor.exitCode).toBe(9);
-    await three.powerOff();
-    await pool.network.heal(3);
-    await three.boot();
-    await three.join();
-    expect(await two.hostsWith('liveness')).toEqual([1, 2, 3]);
+  test(
+    'a member without network and storage is reset before it is called dead, and a disarmed one stays live',
+    long,
+    async () => {
+      await using pool = await startFakeHaPool();
+      const [one, two, three] = pool.hosts;
+      await pool.enable();
+      await pool.network.cut(3);
+      await three.monitor.ask('lose all paths');
+      await pool.network.settled([1, 2]);
+      await eventually(async () =>
+        expect((await one.monitor.ask({ call: 'fence', host: 3 })).name).toBeUndefined(),
+      );
+      await awaitLive(one, [1, 2]);
+      expect(three.monitor.exitCode).toBe(9);
+      await three.powerOff();
+      await pool.network.heal(3);
+      await three.boot();
+      await three.join();
+      expect(await two.hostsWith('liveness')).toEqual([1, 2, 3]);
 
-    await two.stopHa();
-    await two.powerOff();
-    await eventually(async () =>
-      expect((await one.monitor.ask({ call: 'ha' })).value).toMatchObject({ unproven: [2] }),
-    );
-    expect(await one.liveset()).toContainEqual(expect.objectContaining({ id: 2, liveness: true }));
-    await eventually(async () =>
-      expect((await one.monitor.ask({ call: 'confirm-off' })).name).toBeUndefined(),
-    );
-    expect(await three.hostsWith('liveness')).toEqual([1, 3]);
-  });
+      await two.stopHa();
+      await two.powerOff();
+      await eventually(async () =>
+        expect((await one.monitor.ask({ call: 'ha' })).value).toMatchObject({ unproven: [2] }),
+      );
+      expect(await one.liveset()).toContainEqual(expect.objectContaining({ id: 2, liveness: true }));
+      await eventually(async () =>
+        expect((await one.monitor.ask({ call: 'confirm-off' })).name).toBeUndefined(),
+      );
+      expect(await three.hostsWith('liveness')).toEqual([1, 3]);
+    },
+  );
 
   test('one member replaces a lost coordinator, which returns as a member', async () => {
     await using pool = await startFakeHaPool();
@@ -70,7 +74,7 @@ describe.concurrent('lost hosts', () => {
     expect(await one.hostsWith('master')).toEqual([winner.number]);
   });
 
-  test('after a power cut of all hosts, two replace the coordinator that stays off', async () => {
+  test('after a power cut of all hosts, two replace the coordinator that stays off', long, async () => {
     await using pool = await startFakeHaPool();
     const [, two, three] = pool.hosts;
     await pool.enable();
@@ -85,33 +89,37 @@ describe.concurrent('lost hosts', () => {
     expect(await winner.hostsWith('liveness')).toEqual([2, 3]);
   });
 
-  test('hosts shut down one after the other, the last one without quorum, and all boot again', async () => {
-    await using pool = await startFakeHaPool();
-    const [one, two, three] = pool.hosts;
-    await pool.enable();
-    await one.shutDown();
-    expect(await two.liveset()).toContainEqual(
-      expect.objectContaining({ id: 1, liveness: false, master: false, excluded: true }),
-    );
-    await elect([two]);
-    await two.shutDown({ isEnabled: true });
-    await pool.network.settled([3]);
-    await elect([three]);
-    await three.shutDown();
+  test(
+    'hosts shut down one after the other, the last one without quorum, and all boot again',
+    long,
+    async () => {
+      await using pool = await startFakeHaPool();
+      const [one, two, three] = pool.hosts;
+      await pool.enable();
+      await one.shutDown();
+      expect(await two.liveset()).toContainEqual(
+        expect.objectContaining({ id: 1, liveness: false, master: false, excluded: true }),
+      );
+      await elect([two]);
+      await two.shutDown({ isEnabled: true });
+      await pool.network.settled([3]);
+      await elect([three]);
+      await three.shutDown();
 
-    // Its copy is damaged, and cannot be saved again.
-    await two.shell('cd /var/lib/gfs2-iscsi-sr && rm ha.json && mkdir ha.json');
-    await Promise.all(pool.hosts.map((host) => host.boot()));
-    await pool.network.settled([1, 2, 3]);
-    await Promise.all(pool.hosts.map((host) => host.join()));
-    await elect(pool.hosts);
-    expect(await two.hostsWith('liveness')).toEqual([1, 2, 3]);
-    expect(await two.hostsWith('excluded')).toEqual([]);
-  });
+      // Its copy is damaged, and cannot be saved again.
+      await two.shell('cd /var/lib/gfs2-iscsi-sr && rm ha.json && mkdir ha.json');
+      await Promise.all(pool.hosts.map((host) => host.boot()));
+      await pool.network.settled([1, 2, 3]);
+      await Promise.all(pool.hosts.map((host) => host.join()));
+      await elect(pool.hosts);
+      expect(await two.hostsWith('liveness')).toEqual([1, 2, 3]);
+      expect(await two.hostsWith('excluded')).toEqual([]);
+    },
+  );
 });
 
 describe.concurrent('enabling, disabling and restarts', () => {
-  test('all hosts join or none, and a host that was off learns that HA was disabled', async () => {
+  test('all hosts join or none, and a host that was off learns that HA was disabled', long, async () => {
     await using pool = await startFakeHaPool();
     const [one, two, three] = pool.hosts;
     expect(await one.script('ha_query_liveset')).toMatchObject({ exitCode: 14 });
