@@ -27,6 +27,7 @@ export function qemuMerging(disk: LiveDisk): DiskMerging {
         await options.prepare();
         await formatDriver('qcow2').mergeIntoParent?.(pair.child, pair.parent, {
           ...options,
+          isBelowDisk: true,
           direct: disk.io.direct,
         });
         return 'written';

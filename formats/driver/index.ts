@@ -54,6 +54,8 @@ export interface MergeOptions {
   readonly onProgress: (progress: number) => void;
   /** Whether to bypass the page cache. On gfs2, cached writes would delay the direct reads of a running disk. */
   readonly direct?: boolean;
+  /** Whether a disk runs above the images. The merge then has the disk's priority, because its snapshots make the chain longer meanwhile. */
+  readonly isBelowDisk?: boolean;
 }
 
 /** The result of a check of an image. */

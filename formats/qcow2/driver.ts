@@ -81,7 +81,7 @@ export const qcow2Format: FormatDriver = {
       inherit,
       signal,
       timeout: limit,
-      inBackground: true,
+
       // 2: corruptions, 3: leaks (qemu-img(1)).
       expect: [0, 2, 3],
     });
@@ -99,7 +99,7 @@ export const qcow2Format: FormatDriver = {
       inherit,
       ...(signal === undefined ? {} : { signal }),
       timeout: limit,
-      inBackground: true,
+
       expect: [0, 3],
     });
     syncFile(file);

@@ -38,7 +38,7 @@ export async function writeIntoParent(
   child: string,
   parent: string,
   format: string,
-  { inherit, signal, rate, onProgress, direct }: MergeOptions,
+  { inherit, signal, rate, onProgress, direct, isBelowDisk }: MergeOptions,
 ): Promise<void> {
   const cache = direct === true ? 'none' : 'writeback';
   // The limit is on reads, because -r would count trimmed parts, too.
@@ -58,7 +58,13 @@ export async function writeIntoParent(
       ],
       child,
       {
-        ...{ inherit, signal, timeout: processingLimit, inBackground: true, diesWithUs: true },
+        ...{
+          inherit,
+          signal,
+          timeout: processingLimit,
+          inBackground: isBelowDisk !== true,
+          diesWithUs: true,
+        },
         onOutput: reportPercent(onProgress),
       },
     );
