@@ -19,6 +19,8 @@ import { useSr } from './use-sr.ts';
 const MiB = 2 ** 20;
 const sr = useSr();
 const mostSnapshots = 4;
+/** The file of a running disk grows by this many bytes at once. */
+const growth = 16 * MiB;
 
 interface Snapshot {
   readonly volume: Volume;
@@ -31,6 +33,8 @@ class Life {
   readonly #volume: Volume;
   #guest: Guest;
   #content = new Content();
+  /** A killed process cannot give back what it has allocated ahead (docs/space.md). */
+  #leftByKills = 0;
   #snapshots: Snapshot[] = [];
   /** The last backup. Its snapshot has no data any more. */
   #backup: Snapshot | undefined;
@@ -116,6 +120,7 @@ class Life {
 
   async killDisk(): Promise<void> {
     sr.guests.kill();
+    this.#leftByKills += growth;
     await this.restart(async () => {});
   }
 
@@ -169,8 +174,8 @@ class Life {
         imageOf(await guests.stat(volume)),
       ]);
     }
-    // The disk's own image may hide an eighth of the data, or 4 MiB, and its file grows by 16 MiB at once.
-    expect(allocated(host)).toBeLessThan(this.#needed * 1.125 + 20 * MiB);
+    // The disk's own image may hide an eighth of the data, or 4 MiB.
+    expect(allocated(host)).toBeLessThan(this.#needed * 1.125 + 4 * MiB + growth);
   }
 
   async end(): Promise<void> {
@@ -184,7 +189,7 @@ class Life {
 
   get #needed(): number {
     const live = [this.#content, ...this.#snapshots.map(({ content }) => content)];
-    return neededBytes(live) + sr.host.images().length * 5 * cluster;
+    return neededBytes(live) + sr.host.images().length * 5 * cluster + this.#leftByKills;
   }
 }
 

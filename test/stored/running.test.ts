@@ -121,6 +121,7 @@ it(
     await guest.expect(2, 0, 44 * MiB);
     await guest.leave();
     await disks.call('Datapath.deactivate', { uri, domain });
+    storage.makeRoom();
     expect(
       read(await host.call('Volume.stat', { sr, key }))
         .subarray(0, 44 * MiB)
