@@ -241,8 +241,11 @@ async function cancel(
   await changeCatalog(sr, async ({ database }) => {
     const images = findMergeable(database, merge);
     if (images === undefined || isRequested) return;
-    const { freeLeaks } = formatDriver(images.parent.format);
-    await freeLeaks?.(imageFile(sr.path, images.parent), lock.descriptors);
+    const { check, freeLeaks } = formatDriver(images.parent.format);
+    const parent = imageFile(sr.path, images.parent);
+    const found = await check?.(parent, lock.descriptors, new AbortController().signal);
+    // In a corrupt image, a leaked cluster may have data that a repair could save.
+    if (found?.corruptions === 0 && found.leaks > 0) await freeLeaks?.(parent, lock.descriptors);
     removeMerge(database, merge);
   });
 }
