@@ -178,7 +178,8 @@ it(
   `a running disk keeps its lock and its data in ${manyRounds} rounds`,
   {
     ...long,
-    timeout: 60_000 + manyRounds * 4_000,
+    // A round takes about 2 s of processor time, and other tests share the processors.
+    timeout: 60_000 + manyRounds * 12_000,
   },
   () => snapshotAgainAndAgain(manyRounds),
 );
