@@ -1,4 +1,5 @@
 import { existsSync } from 'node:fs';
+import { dropUnusedEnd } from '../../formats/qcow2/unused-end.ts';
 import { faultPoint } from '../../src/fault-point.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
 import type { ActivationState } from '../disks/activation-state.ts';
@@ -12,7 +13,7 @@ import { checkImage } from '../images/image.ts';
 import { countClients } from '../nbd/device.ts';
 import { republishDevice } from '../nbd/disk-device.ts';
 import { takeConnection } from '../nbd/take-connection.ts';
-import { type BlockNode, type InputOutput, leafNode } from '../qemu/block-nodes.ts';
+import { type BlockNode, growth, type InputOutput, leafNode } from '../qemu/block-nodes.ts';
 import { controlQemu } from '../qemu/control.ts';
 import { describeCorruption } from '../qemu/corruption.ts';
 import {
@@ -113,6 +114,7 @@ async function start(activation: Activation, state: ActivationState<ProcessRecor
     throw new PluginError('VolumeInUse', `The image ${path} is in use on this host.`);
   }
   faultPoint('activate.image-locked');
+  if (!readOnly) dropUnusedEnd(path, growth);
   const record: ProcessRecord = { ...newRecord(activation), scheme: 'qcow2+file' };
   await startServer(qcow2FileDriver, activation, state, record, async () => {
     const { pid, io } = await startProcess(key, chain, readOnly);

@@ -19,9 +19,9 @@ export const frontObject = { 'qom-type': 'throttle-group', id: 'unlimited' } as 
 /**
  * Bytes that QEMU allocates ahead of the writes to an image's file. Otherwise gfs2 waits for its journal at
  * each direct write behind the end of the file. QEMU returns the unused part when writes stop. After a killed
- * process, later writes use it.
+ * process, the next activation does that.
  */
-const growth = 16 << 20;
+export const growth = 16 << 20;
 
 /** How images are read and written. */
 export interface InputOutput {

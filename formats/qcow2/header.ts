@@ -40,6 +40,8 @@ export interface Qcow2Header {
   readonly refcounts: { readonly offset: number; readonly length: number; readonly bits: number };
   /** Whether an SR of sm has marked the image as hidden: it belongs to no disk, and only children use it. */
   readonly isHidden: boolean;
+  /** Whether the reference counts may be outdated. */
+  readonly isDirty: boolean;
   /** The number of snapshots within the image. */
   readonly snapshots: number;
 }
@@ -80,6 +82,7 @@ export function readQcow2Header(file: string): Qcow2Header {
     l1Entries: bytes.readUInt32BE(36),
     l1Offset: bytes.readBigUInt64BE(40),
     isHidden: (extensions.get(hiddenExtension)?.[0] ?? 0) !== 0,
+    isDirty: (features & dirtyBit) !== 0n,
     snapshots: bytes.readUInt32BE(60),
   };
 }

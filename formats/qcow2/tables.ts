@@ -75,6 +75,20 @@ export class Tables implements Disposable {
     });
   }
 
+  /** Whether a cluster of the file with this number or a higher one has a reference. */
+  isCountedFrom(first: number): boolean {
+    const { cluster, refcounts } = this.header;
+    const perBlock = (cluster * 8) / refcounts.bits;
+    const block = Math.floor(first / perBlock);
+    if (block * 8 >= refcounts.length) return false;
+    const blocks = this.readOffsets(refcounts.offset + block * 8, refcounts.length - block * 8);
+    return blocks.some((position, index) => {
+      if (position === 0) return false;
+      const from = index === 0 ? Math.floor(((first % perBlock) * refcounts.bits) / 8) : 0;
+      return !this.read(position + from, cluster - from).equals(Buffer.alloc(cluster - from));
+    });
+  }
+
   /** @throws PluginError `ImageDamaged` if the file ends before. */
   read(position: number, length: number): Buffer {
     const skipped = position % alignment;

@@ -12,7 +12,7 @@ export function requireWholeQcow2(file: string, isThorough = false): void {
   const l2Tables = tables.listL2Tables();
   const isExact = isThorough || l2Tables.filter((position) => position > 0).length <= fewTables;
   // The file often ends within its last cluster.
-  if (!isCountedFrom(tables, (isExact ? Math.floor : Math.ceil)(tables.length / cluster))) return;
+  if (!tables.isCountedFrom((isExact ? Math.floor : Math.ceil)(tables.length / cluster))) return;
   // After a crash, clusters are counted that were never written. Only the L2 tables tell which ones have data.
   const entries = cluster / tables.entryLength;
   let end = 0;
@@ -24,18 +24,4 @@ export function requireWholeQcow2(file: string, isThorough = false): void {
     }
   }
   if (end > tables.length) throw truncated(file, tables.length, end);
-}
-
-/** Whether a cluster of the file with this number or a higher one has a reference. */
-function isCountedFrom(tables: Tables, first: number): boolean {
-  const { cluster, refcounts } = tables.header;
-  const perBlock = (cluster * 8) / refcounts.bits;
-  const block = Math.floor(first / perBlock);
-  if (block * 8 >= refcounts.length) return false;
-  const blocks = tables.readOffsets(refcounts.offset + block * 8, refcounts.length - block * 8);
-  return blocks.some((position, index) => {
-    if (position === 0) return false;
-    const from = index === 0 ? Math.floor(((first % perBlock) * refcounts.bits) / 8) : 0;
-    return !tables.read(position + from, cluster - from).equals(Buffer.alloc(cluster - from));
-  });
 }

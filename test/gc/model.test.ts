@@ -33,8 +33,6 @@ class Life {
   readonly #volume: Volume;
   #guest: Guest;
   #content = new Content();
-  /** A killed process cannot give back what it has allocated ahead (docs/space.md). */
-  #leftByKills = 0;
   #snapshots: Snapshot[] = [];
   /** The last backup. Its snapshot has no data any more. */
   #backup: Snapshot | undefined;
@@ -120,7 +118,6 @@ class Life {
 
   async killDisk(): Promise<void> {
     sr.guests.kill();
-    this.#leftByKills += growth;
     await this.restart(async () => {});
   }
 
@@ -189,7 +186,7 @@ class Life {
 
   get #needed(): number {
     const live = [this.#content, ...this.#snapshots.map(({ content }) => content)];
-    return neededBytes(live) + sr.host.images().length * 5 * cluster + this.#leftByKills;
+    return neededBytes(live) + sr.host.images().length * 5 * cluster;
   }
 }
 

@@ -44,6 +44,23 @@ it('trimmed space comes back while the disk runs, once no snapshot needs it', as
   await guest.expect(0, 4 * MiB, 60 * MiB);
 });
 
+it('the next start gives back what a killed disk had allocated ahead', async () => {
+  const { host, guests } = sr;
+  await host.makeSr();
+  const volume = await host.makeVolume(BigInt(GiB));
+  const killed = await guests.start(volume);
+  await killed.write(1, 0, 2 * MiB);
+  guests.kill();
+  await guests.stop(volume, killed);
+  expect(allocated(host)).toBeGreaterThan(16 * MiB);
+  const guest = await guests.start(volume);
+  expect(allocated(host)).toBeLessThan(3 * MiB);
+  await guest.write(2, 4 * MiB, MiB);
+  await guest.expect(1, 0, 2 * MiB);
+  await guests.stop(volume, guest);
+  checkConsistent(host);
+});
+
 describe.each(['qcow2', 'raw'])('with a root in %s', (format) => {
   it('the merge of a stopped disk frees what was trimmed, and copies small writes as they are', async () => {
     const { host, guests } = sr;
