@@ -74,11 +74,13 @@ async function live(seed: number, events?: Events): Promise<Events> {
 
 /** Repeats a pool with the fewest faults that cause its failure. */
 async function shorten(seed: number, all: Events): Promise<void> {
+  const kindOfFault = (): string | undefined => pool.faults[0]?.replace(/(host|node |lun)\d+/g, '');
+  const kind = kindOfFault();
   let events = all;
   for (const event of all) {
     const fewer = events.filter((each) => each !== event);
     await live(seed, fewer);
-    if (pool.faults.length > 0) events = fewer;
+    if (kindOfFault() === kind) events = fewer;
   }
   await live(seed, events);
 }
