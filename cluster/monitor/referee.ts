@@ -52,7 +52,7 @@ export class Referee {
       if (quorum.isBacked && !quorum.wasInDoubtSince(Math.max(lun.provenAt, ring.firstSteadyAt)))
         lun.safeAt = Math.max(lun.safeAt, ring.steadyAt);
     }
-    const { answeredAt, steadyAt, silentSince, heard, heardSince, departures, isUpgraded } = ring;
+    const { answeredAt, steadyAt, silentSince, heard, heardSince, changedAt, departures, isUpgraded } = ring;
     const leases = this.leases();
     const decision = decide({
       now: performance.now(),
@@ -68,6 +68,7 @@ export class Referee {
           silentSince,
           heard,
           heardSince,
+          changedAt,
           departures,
           isUpgraded,
         },

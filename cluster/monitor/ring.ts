@@ -30,6 +30,7 @@ export class Ring implements Omit<RingFacts, 'configured' | 'expectedVotes' | 'i
   steadyAt = never;
   heard: readonly number[] = [];
   heardSince = never;
+  changedAt = never;
   /** When this monitor first had a steady ring. */
   firstSteadyAt = Number.POSITIVE_INFINITY;
   readonly #host: RingHost;
@@ -106,6 +107,7 @@ export class Ring implements Omit<RingFacts, 'configured' | 'expectedVotes' | 'i
       this.departures.set(host, this.silentSince ?? now);
       this.#probing.delete(host);
     }
+    this.changedAt = now;
     // A new ring ends the silence.
     this.#pending = [];
     this.quorum.update(hosts, now);

@@ -14,7 +14,7 @@ export function isRingRunning({ now, ring, times }: Facts): boolean {
 }
 
 export function findStanding(facts: Facts, luns: readonly Witness[]): Standing {
-  const { configured, expectedVotes, quorum, heard } = facts.ring;
+  const { configured, expectedVotes, quorum, heard, changedAt } = facts.ring;
   const losses = luns.filter(({ isFresh, isJoining }) => isFresh && !isJoining).flatMap((lun) => lun.losses);
   const running = losses.filter(({ isStill, slot }) => !isStill && slot.state === 'active');
   // While corosync waits, its members may be dead.
@@ -31,6 +31,9 @@ export function findStanding(facts: Facts, luns: readonly Witness[]): Standing {
     if (rival !== undefined)
       return `${facts.nameOf(rival.host)} runs, and its side of the cluster may continue`;
     if (isMajority) return undefined;
+    // Their slots may be from before the new ring, or from monitors that have started during the gap.
+    if (running.length > 0 && facts.now - changedAt < facts.times.late)
+      return 'the other hosts have not named their side yet';
     // Two sides that reach different LUNs would each win one.
     if (luns.some(({ isFresh }) => !isFresh)) return 'this host does not reach all its LUNs';
     if (silent.length * 2 <= expectedVotes) return undefined;

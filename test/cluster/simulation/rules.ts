@@ -109,6 +109,11 @@ export const rules: Readonly<Record<string, Removal>> = {
     'false',
   ],
   'let the larger side continue': ['witness/sides.ts', 'if (rival !== undefined)', 'if (false)'],
+  'let the other hosts name their side': [
+    'witness/sides.ts',
+    'running.length > 0 && facts.now - changedAt < facts.times.late',
+    'false',
+  ],
   'attach no LUN that another part of the cluster uses': [
     'monitor/lun-entry.ts',
     'host === undefined && isSeen &&',
