@@ -15,11 +15,11 @@ it('30 simulated pools survive random faults', async () => {
 });
 
 it('simulated pools of 2 and 4 hosts survive the events of ordinary days', async () => {
-  expect(await simulate('--cases', '--hosts', '2,4')).toBe('38 pools, 0 failed\n');
+  expect(await simulate('--cases', '--hosts', '2,4')).toBe('49 pools, 0 failed\n');
 });
 
 it.for(['3', '5', '16'])('so do pools of %s hosts', long, async (hosts) => {
-  expect(await simulate('--cases', '--hosts', hosts)).toBe('21 pools, 0 failed\n');
+  expect(await simulate('--cases', '--hosts', hosts)).toBe('27 pools, 0 failed\n');
 });
 
 it('the simulation fails with the monitor of a version that has no heartbeats', async () => {

@@ -16,7 +16,7 @@ export interface Case {
   run(pool: Pool): Promise<void>;
 }
 
-async function happen(pool: Pool, kind: Event['kind'], seconds: number): Promise<void> {
+export async function happen(pool: Pool, kind: Event['kind'], seconds: number): Promise<void> {
   plan(pool, { kind, at: 0, lasts: seconds, host: pool.random.below(60), lun: 0, path: 0 });
   await pool.clock.run((seconds + 30) * 1000);
 }
@@ -33,7 +33,7 @@ function gaps(kind: Event['kind'], lengths: (shape: Shape) => readonly number[])
   };
 }
 
-function shuffled({ hosts, random }: Pool): readonly SimulatedHost[] {
+export function shuffled({ hosts, random }: Pool): readonly SimulatedHost[] {
   const keyed = hosts.map((host) => ({ host, key: random.below(1000) }));
   return keyed.sort((a, b) => a.key - b.key).map(({ host }) => host);
 }

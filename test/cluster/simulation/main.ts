@@ -4,7 +4,7 @@
  * `--without` removes one of the rules in rules.ts, and stops at the first failure.
  * `--commands` adds each change of a registration or reservation to the story of a failure.
  *
- * `node main.ts --cases [--hosts N,N] [--released] [WORDS]` runs the cases of cases.ts whose names have those words, with and without high
+ * `node main.ts --cases [--hosts N,N] [--released] [WORDS]` runs the cases of cases.ts and rare-cases.ts whose names have those words, with and without high
  * availability. `--released` runs them with the monitor of an earlier release.
  *
  * The last line is `N pools, N failed`. The counts of the excuses go to stderr.
@@ -34,6 +34,7 @@ const clock = new Clock();
 liveBy(clock);
 const { posix } = await import('../../../src/posix/index.ts');
 const { cases, runCase } = await import('./cases.ts');
+const { rareCases } = await import('./rare-cases.ts');
 const { chooseEvents, plan } = await import('./events.ts');
 const { chooseShape, Pool } = await import('./pool.ts');
 type Events = ReturnType<typeof chooseEvents>;
@@ -113,7 +114,9 @@ async function runRandomPools(): Promise<void> {
 }
 
 async function runCases(): Promise<void> {
-  for (const [name, each] of Object.entries(cases).filter(([name]) => name.includes(positionals.join(' ')))) {
+  for (const [name, each] of Object.entries({ ...cases, ...rareCases }).filter(([name]) =>
+    name.includes(positionals.join(' ')),
+  )) {
     for (const hosts of values.hosts.split(',').map(Number)) {
       // The released monitor has no high availability.
       for (const haTimeout of values.released ? [undefined] : [undefined, 60_000]) {

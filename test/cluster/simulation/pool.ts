@@ -21,6 +21,8 @@ export interface Shape {
   readonly isUpgrading: boolean;
   /** Whether its LUNs have none of the habits of arrays. */
   readonly isPolite: boolean;
+  /** Whether all its LUNs forget their registrations at a restart. */
+  readonly lacksAptpl?: boolean;
 }
 
 export function chooseShape(random: Random): Shape {
@@ -60,6 +62,7 @@ export class Pool {
     this.luns = Array.from({ length: shape.luns }, (_, index) =>
       makeLun(`lun${index + 1}`, random, shape.isPolite),
     );
+    if (shape.lacksAptpl) for (const { lun } of this.luns) lun.hasAptpl = false;
     this.corosync = new Corosync(clock, shape.hosts, (changes) => {
       const ring = changes.map(({ node }) => node.id);
       if (changes.some(({ lost, joined }) => lost.length + joined.length > 0))

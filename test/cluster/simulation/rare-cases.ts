@@ -1,0 +1,91 @@
+/** Orders of faults that random pools seldom meet. Each needs one rule of the monitor that no other case needs. */
+import { type Case, happen, shuffled } from './cases.ts';
+import { split } from './events.ts';
+import type { SimulatedHost } from './host.ts';
+import type { Pool } from './pool.ts';
+
+const resetsOne = { mayReset: () => 1 };
+
+/** Cuts both networks of a host. Returns the repair of each. */
+function isolate(pool: Pool, victim = shuffled(pool)[0] as SimulatedHost) {
+  const paths = [...victim.paths.values()].flat();
+  for (const path of paths) path.state = 'silent';
+  return {
+    repairNetwork: split(pool, (host) => Number(host === victim)),
+    repairStorage(): void {
+      for (const path of paths) path.state = 'well';
+    },
+  };
+}
+
+export const rareCases: Readonly<Record<string, Case>> = {
+  'a fenced host gets the network back before the storage': {
+    ...resetsOne,
+    applies: ({ haTimeout }) => haTimeout === undefined,
+    async run(pool) {
+      const { repairNetwork, repairStorage } = isolate(pool);
+      await pool.clock.run(60_000);
+      repairNetwork();
+      await pool.clock.run(30_000);
+      repairStorage();
+    },
+  },
+  'a fenced host gets a slow storage back before the network': {
+    ...resetsOne,
+    applies: ({ haTimeout }) => haTimeout === undefined,
+    async run(pool) {
+      const { repairNetwork, repairStorage } = isolate(pool);
+      await pool.clock.run(60_000);
+      for (const { weather } of pool.luns) weather.slowness = 12_000;
+      repairStorage();
+      await pool.clock.run(20_000);
+      for (const { weather } of pool.luns) weather.slowness = 0;
+      await pool.clock.run(20_000);
+      repairNetwork();
+    },
+  },
+  'a fenced host continues after a freeze while an array without APTPL restarts': {
+    ...resetsOne,
+    applies: ({ haTimeout }) => haTimeout === undefined,
+    shape: { lacksAptpl: true },
+    async run(pool) {
+      const [victim] = shuffled(pool) as [SimulatedHost];
+      victim.freeze();
+      // Just before its watchdog resets it.
+      await pool.clock.run(27_900);
+      for (const { lun } of pool.luns) lun.losePower();
+      victim.thaw();
+      await pool.clock.run(30_000);
+    },
+  },
+  'the registration of a frozen host reaches the LUN after its fence': {
+    ...resetsOne,
+    applies: ({ haTimeout }) => haTimeout === undefined,
+    run: (pool) => happen(pool, 'a host freezes, and its registration reaches the LUN after its fence', 60),
+  },
+  'a host without a lease loses both networks for long': {
+    ...resetsOne,
+    applies: ({ haTimeout }) => haTimeout !== undefined,
+    async run(pool) {
+      const victim = pool.hosts.find(({ toolstack }) => toolstack?.isCoordinator === false);
+      if (victim?.toolstack !== undefined) victim.toolstack.isDisabled = true;
+      await pool.clock.run(10_000);
+      const { repairNetwork, repairStorage } = isolate(pool, victim);
+      await pool.clock.run(240_000);
+      repairNetwork();
+      repairStorage();
+    },
+  },
+  'hosts are upgraded while one is cut off': {
+    ...resetsOne,
+    shape: { isUpgrading: true },
+    applies: ({ hosts, haTimeout }) => hosts > 2 && haTimeout === undefined,
+    async run(pool) {
+      const end = split(pool, ({ id }) => Number(id === 1));
+      await pool.clock.run(1_000);
+      for (const host of pool.hosts) Object.assign(host, { isUpgraded: true }).startMonitor();
+      await pool.clock.run(200_000);
+      end();
+    },
+  },
+};
