@@ -28,7 +28,10 @@ export async function completeSwitch(disk: LiveDisk, qmp: Qmp): Promise<void> {
 async function openImage(disk: LiveDisk, qmp: Qmp, path: string): Promise<string> {
   const node = leafNodeName(1 + Math.max(...(await listImageNodes(qmp)).map(generationOf)));
   try {
-    for (const each of leafNodes(node, path, disk.io, null)) await qmp.execute('blockdev-add', each);
+    for (const each of leafNodes(node, path, disk.io, null)) {
+      await qmp.execute('blockdev-add', each);
+      faultPoint(`live.added-${each.driver}`);
+    }
   } catch (error) {
     await closeImage(qmp, node);
     throw toFailure(disk, error);

@@ -1,6 +1,6 @@
 /** Copies and mirrors of running disks, as storage migration asks for them: guests go on, and lose nothing. */
 import { execFileSync } from 'node:child_process';
-import { readFileSync } from 'node:fs';
+import { readFileSync, statSync } from 'node:fs';
 import { connect, createServer, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { describe, expect, it, vi } from 'vitest';
@@ -132,6 +132,18 @@ describe('a mirror', () => {
     expect(await untilOver(operation)).toEqual(complete);
     await host().call('Data.destroy', { operation });
     expect(await host().call('Data.ls', {})).toEqual([]);
+  });
+
+  it('takes no space for the parts that its guest has never written, or has trimmed', async () => {
+    const [from, to] = [await run('from', 8192 * MiB), await run('to', 8192 * MiB)];
+    const guest = new Guest(from.disk);
+    await guest.write(1, 0, 48 * MiB);
+    await guest.trim(2 * MiB, 46 * MiB);
+    await untilOver(await start('Data.mirror', from, to));
+    await guest.leave();
+    await letGo(from, to);
+    execFileSync('qemu-img', ['compare', from.image, to.image]);
+    expect(statSync(to.image).blocks * 512).toBeLessThan(4 * MiB);
   });
 
   it.each(['copy.recorded', 'copy.begun'])(

@@ -150,3 +150,18 @@ it('a check says that it has left out a running disk', async () => {
   const { stdout, exitCode } = await gfs2Sr(['sr', 'check', host.uuid], host.environment);
   expect([exitCode, stdout]).toEqual([0, expect.stringMatching(/is in use by .*were not checked/s)]);
 });
+
+it.each(['file', 'preallocate'])(
+  'a live snapshot that is killed after it has added the node %s does not hinder the next one',
+  async (driver) => {
+    const { host, guests } = sr;
+    await host.makeSr();
+    const volume = await host.makeVolume(BigInt(4 * MiB));
+    const guest = await guests.start(volume);
+    await guest.write(1, 0);
+    await host.die(`live.added-${driver}`, 'Volume.snapshot', { sr: host.uuid, key: volume.key });
+    const snapshot = await sr.snapshot(volume);
+    await guest.write(2, 0);
+    expect(await guests.content(snapshot)).toEqual([1, 0, 0, 0]);
+  },
+);

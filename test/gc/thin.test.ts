@@ -27,6 +27,21 @@ it('a merge below a running disk stores nothing for trimmed space, and frees wha
   await guest.expect(0, 8 * MiB, 24 * MiB);
 });
 
+it('a merge below a running disk of 2 TiB writes only its data', async () => {
+  const { host, guests } = sr;
+  await host.makeSr();
+  const volume = await host.makeVolume(BigInt(2048 * GiB));
+  const guest = await guests.start(volume);
+  await guest.write(1, 0, MiB);
+  const old = await sr.snapshot(volume);
+  await guest.write(2, 2047 * GiB, MiB);
+  await sr.snapshot(volume);
+  await sr.destroy(old);
+  expect(await collectGarbage(host)).toMatch(/: 1 images merged\n/);
+  expect(allocated(host)).toBeLessThan(4 * MiB);
+  await guest.expect(2, 2047 * GiB, MiB);
+});
+
 it('trimmed space comes back while the disk runs, once no snapshot needs it', async () => {
   const { host, guests } = sr;
   await host.makeSr();
