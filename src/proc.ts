@@ -2,7 +2,7 @@
  * Reads files below /proc and /sys. Processes and devices can disappear at any time, so unreadable files
  * count as missing.
  */
-import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
+import { readdirSync, readFileSync, readlinkSync, writeFileSync } from 'node:fs';
 
 /** Lists the names in a folder. */
 export function listFolder(folder: string): readonly string[] {
@@ -86,4 +86,11 @@ export function processAge(pid: number): number {
   const [up] = (readText('/proc/uptime') ?? '').split(' ');
   if (started === undefined) throw new Error(`process ${pid} does not exist`);
   return Number(up) * 1000 - Number(started) * 10;
+}
+
+/** Makes the kernel kill almost every other process first when memory runs out. Some containers do not allow that. */
+export function spareFromOomKiller(pid: number): void {
+  try {
+    writeFileSync(`/proc/${pid}/oom_score_adj`, '-900');
+  } catch {}
 }

@@ -8,6 +8,7 @@
  *   growing   exists while a call grows the disk, which is not served for a moment then
  *   may-fail  exists in that moment, after all writes of the disk's users: writes without space then fail at once
  *   paused    exists while the disk is paused, because its storage is full
+ *   hang-up   a pipe: opening it makes the process end the connections of its clients, and rename it to hung-up
  *   devices   NBD devices that replaced the disk's first one, if the kernel cannot grow NBD devices
  */
 import { join } from 'node:path';
@@ -22,6 +23,8 @@ export interface ProcessPaths {
   readonly growing: string;
   readonly mayFail: string;
   readonly paused: string;
+  readonly hangUp: string;
+  readonly hungUp: string;
   readonly devices: string;
 }
 
@@ -37,6 +40,8 @@ export function processPaths(key: string): ProcessPaths {
     growing: join(folder, 'growing'),
     mayFail: join(folder, 'may-fail'),
     paused: join(folder, 'paused'),
+    hangUp: join(folder, 'hang-up'),
+    hungUp: join(folder, 'hung-up'),
     devices: join(folder, 'devices'),
   };
 }

@@ -1,5 +1,5 @@
 /**
- * Finds paused disks whose guests are being shut down. blkback waits for their requests in dom0's only xenwatch thread, and no VM of
+ * Finds disks with waiting requests whose guests are being shut down. blkback waits for their requests in dom0's only xenwatch thread, and no VM of
  * the host gets a device meanwhile.
  */
 import { hostPaths } from '../../src/host-paths.ts';
@@ -12,26 +12,43 @@ const timeout = 5_000;
 
 /** Lists the disks whose devices have waiting requests, and a back end that closes. */
 export async function listClosing(disks: readonly WrittenDisk[]): Promise<readonly WrittenDisk[]> {
+  const waiting = listWaiting(disks);
+  const online = await listOnline(waiting.flatMap(({ names }) => names));
+  if (online === undefined) return [];
+  const closing = waiting.filter(
+    ({ names }) => names.length > 0 && !names.some((name) => online.includes(name)),
+  );
+  return [...closing.map(({ disk }) => disk), ...listAbandoned(disks)];
+}
+
+/**
+ * Lists the disks whose requests block xenwatch, and have no guest to answer to. The kernel removes the files of a back end before it
+ * waits, once the toolstack has removed the guest's end.
+ */
+export function listAbandoned(disks: readonly WrittenDisk[]): readonly WrittenDisk[] {
+  if (!isXenwatchBlocked()) return [];
+  return listWaiting(disks).flatMap(({ disk, names }) => (names.length === 0 ? [disk] : []));
+}
+
+/** The disks whose devices have requests, with the names of their back ends. */
+function listWaiting(
+  disks: readonly WrittenDisk[],
+): readonly { readonly disk: WrittenDisk; readonly names: readonly string[] }[] {
   const backEnds = listBackEnds();
-  const waiting = disks.flatMap((disk) => {
+  return disks.flatMap((disk) => {
     const folder = `${hostPaths.sys}/class/block/${disk.guestDevice}`;
     if (!/[1-9]/.test(readText(`${folder}/inflight`) ?? '')) return [];
     const device = readText(`${folder}/dev`);
     return [{ disk, names: backEnds.filter((each) => each.device === device).map(({ name }) => name) }];
   });
-  const online = await listOnline(waiting.flatMap(({ names }) => names));
-  if (online === undefined) return [];
-  // The kernel can remove the files of a back end before it waits. But other users of a device have no back end either.
-  const isBlocked = waiting.some(({ names }) => names.length === 0) && isXenwatchBlocked();
-  return waiting
-    .filter(({ names }) => (names.length === 0 ? isBlocked : !names.some((name) => online.includes(name))))
-    .map(({ disk }) => disk);
 }
 
+/** That thread of the kernel lives as long as the host. */
+let xenwatch: readonly number[] | undefined;
+
 function isXenwatchBlocked(): boolean {
-  return listProcesses().some(
-    (pid) => readText(`/proc/${pid}/comm`) === 'xenwatch' && processState(pid) === 'D',
-  );
+  xenwatch ??= listProcesses().filter((pid) => readText(`/proc/${pid}/comm`) === 'xenwatch');
+  return xenwatch.some((pid) => processState(pid) === 'D');
 }
 
 /** Undefined if xenstore does not answer. */

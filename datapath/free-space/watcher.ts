@@ -6,7 +6,7 @@
  * The watcher stores no state, because the folders of the disks show if they are paused. So a new watcher
  * continues the work of one that was killed.
  */
-import { closeSync, ftruncateSync, rmSync, watch, writeFileSync, writeSync } from 'node:fs';
+import { closeSync, ftruncateSync, rmSync, watch, writeSync } from 'node:fs';
 import { setPriority } from 'node:os';
 import { basename, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -14,12 +14,12 @@ import { getSystemErrorMessage } from 'node:util';
 import { lock, tryLock } from '../../src/locks/flock.ts';
 import { posix } from '../../src/posix/index.ts';
 import { log, logFor } from '../../src/posix/log.ts';
-import { listFolder } from '../../src/proc.ts';
+import { listFolder, spareFromOomKiller } from '../../src/proc.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
 import { isAnyCallAtWork } from '../disks/activation-state.ts';
 import { moveHelperToScope } from '../disks/scope.ts';
 import { listLostDisks } from '../schemes/lost-disks.ts';
-import { listClosing } from './closing.ts';
+import { listAbandoned, listClosing } from './closing.ts';
 import { isCurrentFile, noteGeneration, openWatchFile, watchPaths } from './paths.ts';
 import { letRequestsPass, pauseDisk, resumeIdleDisk, serveIdleDisk } from './pause.ts';
 import { freeSpaceReader } from './read-space.ts';
@@ -39,6 +39,9 @@ const failedEvery = 1_000;
  * runs.
  */
 const lockTimeout = 500;
+
+/** Checks in a row, one each second, after which the requests of a destroyed guest fail. */
+const abandonedChecks = 10;
 
 /** The known disks by their keys, including disks whose record was removed. */
 const disks = new Map<string, WrittenDisk>();
@@ -92,8 +95,12 @@ async function raisePriority(): Promise<void> {
   } catch (error) {
     log('error', `the watcher of free space ends with its caller: ${String(error)}`);
   }
-  attempt(() => setPriority(-20));
-  attempt(() => writeFileSync('/proc/self/oom_score_adj', '-900'));
+  try {
+    setPriority(-20);
+  } catch {
+    // Some containers do not allow that.
+  }
+  spareFromOomKiller(process.pid);
   // All threads need the priority, because a late check is useless on a busy host.
   const errors = listFolder('/proc/self/task').map((thread) => posix().runInRealTime(Number(thread)));
   const error = errors.find((errno) => errno !== 0);
@@ -101,13 +108,6 @@ async function raisePriority(): Promise<void> {
     const why = getSystemErrorMessage(-error);
     log('warning', `the watcher of free space has no precedence over other processes: ${why}`);
   }
-}
-
-/** Ignores errors, because some containers do not allow these settings. */
-function attempt(work: () => void): void {
-  try {
-    work();
-  } catch {}
 }
 
 function onNewDisks(listener: () => void): void {
@@ -146,14 +146,24 @@ function list(): void {
     if (!keys.has(disk.key) && !isRunning(disk)) disks.delete(disk.key);
   }
   for (const disk of listed) void serve(disk);
-  logLostDisks();
+  endLostDisks();
 }
 
-/** Lets the VMs of paused disks shut down. */
+/** Lets VMs shut down whose disks are paused, or whose storage hangs. */
 async function serveClosingDisks(): Promise<never> {
-  for (;;) {
+  for (let checks = new Map<string, number>(); ; ) {
     await sleep(listEvery);
     try {
+      const [abandoned, before] = [listAbandoned([...disks.values()]), checks];
+      checks = new Map(abandoned.map(({ key }) => [key, (before.get(key) ?? 0) + 1]));
+      for (const { key, path, failRequests } of abandoned) {
+        if ((checks.get(key) ?? 0) < abandonedChecks || !failRequests()) continue;
+        checks.delete(key);
+        log(
+          'warning',
+          `the last requests of the disk ${path} have failed, because its VM is off and its storage does not answer`,
+        );
+      }
       const paused = [...disks.values()].filter((disk) => disk.isPaused());
       if (paused.length > 0) await Promise.all((await listClosing(paused)).map(letRequestsPass));
     } catch (error) {
@@ -162,16 +172,21 @@ async function serveClosingDisks(): Promise<never> {
   }
 }
 
-/** Logs each disk whose process has died while the disk is in use, once. */
-function logLostDisks(): void {
+/** Fails the requests of each disk whose process has died while the disk is in use, and logs that once. */
+function endLostDisks(): void {
   const lost = listLostDisks();
-  for (const { key, path } of lost) {
+  for (const { key, path, failRequests } of lost) {
     if (told.has(key)) continue;
     told.add(key);
     log(
       'error',
       `the process of the running disk ${path} has died. Its VM gets I/O errors. Force the VM to shut down, then start it`,
     );
+    try {
+      failRequests();
+    } catch (error) {
+      log('error', `the requests of the disk ${path} still wait: ${String(error)}`);
+    }
   }
   for (const key of told) if (!lost.some((disk) => disk.key === key)) told.delete(key);
 }

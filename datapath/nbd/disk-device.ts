@@ -22,7 +22,7 @@ import {
   nbdPath,
 } from './device.ts';
 import type { DeviceChange } from './device-change.ts';
-import { deviceSize } from './kernel.ts';
+import { deviceSize, disconnect } from './kernel.ts';
 import { createMap, devicesBelow, hasMaps, mapAbove, mapDevice, removeMap, removeUnusedMap } from './map.ts';
 import { canReconfigure, reconfiguration } from './reconfigure.ts';
 import { laterDevices, remapping } from './remap.ts';
@@ -148,6 +148,11 @@ export async function disconnectDevice(
     'DeviceInUse',
     `The kernel does not release ${devicePath(device)}, which ${describeHolders(deviceName(device))} has open. See its log, and repeat the call.`,
   );
+}
+
+/** Fails the requests of a device whose server has closed its socket. They would wait for days. The device stays the disk's. */
+export function cutDevice(key: string, device: DiskDevice): void {
+  for (const each of [device, ...laterDevices(key).devices]) if (isConnected(each)) disconnect(each.number);
 }
 
 /** Removes a disk's block device after the disk's process has ended. */

@@ -10,13 +10,14 @@ import { needsDevice } from '../disks/dom0-devices.ts';
 import { type Activation, type Disk, type DiskDriver, forget } from '../disks/driver.ts';
 import { lossyTimeout, tolerate } from '../disks/lossy.ts';
 import { processPaths } from '../disks/paths.ts';
-import { findProcess, removeProcessFiles, waitForExit } from '../disks/process.ts';
+import { findProcess, isProcessOf, removeProcessFiles, waitForExit } from '../disks/process.ts';
 import { hasNbdDevices, isNbdLoaded, type NbdServer, prepareNbdDevices } from '../nbd/device.ts';
-import { connectDevice, devicePath, disconnectDevice, hasItsDevice } from '../nbd/disk-device.ts';
+import { connectDevice, cutDevice, devicePath, disconnectDevice, hasItsDevice } from '../nbd/disk-device.ts';
 import { addDevice, type DeviceRecord, removeDevices } from '../nbd/recorded-device.ts';
 import { requireWritten } from '../wait-for-space/last-writes.ts';
 import { diskNode } from './block-nodes.ts';
 import { beginCopy, cancelCopy, endCopies, pollCopy } from './copy-job.ts';
+import { hangUp } from './hang-up.ts';
 import { resumeWrites } from './pausing.ts';
 import { endProcess, isServing } from './process.ts';
 import { recoverResize } from './serve-again.ts';
@@ -50,6 +51,11 @@ export const servedByQemu = {
   },
   describeHost: () => [`NBD devices: ${isNbdLoaded() ? 'available' : 'missing, load the module nbd'}`],
   processOf: ({ process }) => process?.pid,
+  failRequests(key, { process, nbd }) {
+    if (process !== undefined && isProcessOf(key, process.pid) && !hangUp(key)) return false;
+    if (nbd !== undefined) cutDevice(key, nbd);
+    return true;
+  },
   metersOf: ({ process, nbd }) => ({ device: nbd && basename(devicePath(nbd)), pid: process?.pid }),
   async find({ key }, record) {
     const pid = findProcess(key, record?.process?.pid);

@@ -11,6 +11,7 @@ import type { DetachedProcess } from '../../src/commands/detached-process.ts';
 import { faultPoint } from '../../src/fault-point.ts';
 import { mountOf } from '../../src/mounts.ts';
 import { makeHostFolder } from '../../src/own-folder.ts';
+import { spareFromOomKiller } from '../../src/proc.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
 import { flushFailed } from '../disks/flush.ts';
 import { type ProcessPaths, processPaths } from '../disks/paths.ts';
@@ -30,6 +31,7 @@ import {
 } from './block-nodes.ts';
 import { diskExport } from './export.ts';
 import { listChainNodes } from './graph.ts';
+import { takesHangUp } from './hang-up.ts';
 import { QmpRefusal, withQmp } from './qmp.ts';
 
 /** Milliseconds until a new process must serve its disk. */
@@ -125,7 +127,12 @@ export async function serveNodes(key: string, served: ServedNodes, readOnly: boo
     started = await startDetached('qemu-storage-daemon', commandLine(paths, served, readOnly), {
       output,
       inherit,
-      environment: { ...keepBuffers, ...waitForSpace(paths.mayFail), ...releaseEarly(locks.length) },
+      environment: {
+        ...keepBuffers,
+        ...waitForSpace(paths.mayFail),
+        ...releaseEarly(locks.length),
+        ...takesHangUp(key),
+      },
     });
   } catch (error) {
     if (!(error instanceof Error && error.message.includes('is not installed'))) throw error;
@@ -138,6 +145,7 @@ export async function serveNodes(key: string, served: ServedNodes, readOnly: boo
     closeSync(output);
   }
   faultPoint('activate.started');
+  spareFromOomKiller(started.pid);
   try {
     await moveDiskToScope(key, started.pid, path);
     faultPoint('activate.moved');

@@ -9,6 +9,8 @@ export interface LostDisk {
   /** The path of its image, or the name of a disk without an image. */
   readonly path: string;
   readonly pid: number | undefined;
+  /** See DiskDriver.failRequests. */
+  readonly failRequests: () => void;
 }
 
 /** Lists these disks for all schemes. Disks that the kernel itself serves have no process. */
@@ -26,10 +28,16 @@ export function listLostDisks(): readonly LostDisk[] {
 function listWithoutProcess<R extends ActivationRecord, Server>({
   isRecord,
   processOf,
+  failRequests,
 }: DiskDriver<R, Server>): readonly LostDisk[] {
   if (processOf === undefined) return [];
   return listRecords(isRecord)
     .filter(({ record }) => record.domains.length > 0)
-    .map(({ key, record }) => ({ key, path: record.path, pid: processOf(record) }))
+    .map(({ key, record }) => ({
+      key,
+      path: record.path,
+      pid: processOf(record),
+      failRequests: () => void failRequests?.(key, record),
+    }))
     .filter(({ key, pid }) => pid === undefined || !isProcessOf(key, pid));
 }

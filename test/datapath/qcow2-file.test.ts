@@ -21,6 +21,7 @@ import { describe, expect, it } from 'vitest';
 import { tryLock } from '../../src/locks/flock.ts';
 import { processState } from '../../src/proc.ts';
 import { eachPoint } from '../support/crash-matrix.ts';
+import { Guest } from '../support/guest.ts';
 import { entryFile } from '../support/installation.ts';
 import { mountSmallStorage } from '../support/small-storage.ts';
 import { startWriter } from '../support/writer.ts';
@@ -351,6 +352,30 @@ describe('the process of a disk', () => {
     await writer.written;
     await host.call('Datapath.activate', { uri, domain: '6' });
     await host.call('Datapath.detach', { uri, domain: '6' });
+  });
+
+  it('whose storage hangs can still be told to fail the requests of its clients', async () => {
+    const host = newHost();
+    const mount = join(folder.path, 'storage');
+    mkdirSync(mount);
+    folder.undo.push(mountSmallStorage(join(folder.path, 'ext4'), mount).unmount);
+    const { uri } = newImage('storage/disk.qcow2');
+    await host.call('Datapath.activate', { uri, domain: '5' });
+    const guest = new Guest(await host.socket(uri));
+    const [key = ''] = readdirSync(join(host.run, 'disk'));
+    execFileSync('fsfreeze', ['--freeze', mount]);
+    try {
+      const failure = expect(guest.write(9, 0)).rejects.toThrow(/write failed/);
+      const [pid = 0] = diskProcesses(folder.path);
+      while (processState(pid) !== 'D') await sleep(5);
+      writeFileSync(join(host.run, 'disk', key, 'hang-up'), '');
+      await failure;
+    } finally {
+      execFileSync('fsfreeze', ['--unfreeze', mount]);
+    }
+    expect(readdirSync(join(host.run, 'disk', key))).toContain('hung-up');
+    await guest.leave();
+    await host.call('Datapath.deactivate', { uri, domain: '5' });
   });
 
   it('whose records and sockets were removed is refused in words, and let go by deactivate', async () => {

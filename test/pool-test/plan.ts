@@ -8,10 +8,12 @@ import { create, upgrade } from './steps/install.ts';
 import { hostReboots, lifeCycle, migrations } from './steps/life-cycle.ts';
 import { quicktest } from './steps/quicktest.ts';
 import { snapshots } from './steps/snapshots.ts';
+import { stuckDisks } from './steps/stuck-disks.ts';
 
 const groups: Readonly<Record<string, readonly Step[]>> = {
   create,
   'life-cycle': lifeCycle,
+  'stuck-disks': stuckDisks,
   migrations: [migrations],
   snapshots,
   lvm: besideSm,
