@@ -30,6 +30,8 @@ const disconnectOnCloseFlag = 0x2;
 
 /** The devices of the kernel, by their numbers. */
 export interface NbdKernel {
+  /** Further connections would succeed, but get no answers. */
+  readonly mostConnections: number;
   exists(number: number): boolean;
   /** The process that connected a device. Undefined while the device is not connected. */
   clientOf(number: number): string | undefined;
@@ -45,6 +47,8 @@ export interface NbdKernel {
 
 /** The kernel of this host. Its commands throw PluginError `NbdFailed`. */
 export const nbdKernel: NbdKernel = {
+  // Each connection occupies a worker of one shared queue (recv_workqueue in nbd.c).
+  mostConnections: isBefore(5, 4) ? 256 : Number.POSITIVE_INFINITY,
   exists: (number) => existsSync(`/sys/block/nbd${number}`),
   clientOf: (number) => readText(`/sys/block/nbd${number}/pid`),
   make(number) {

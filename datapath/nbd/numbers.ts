@@ -25,6 +25,8 @@ const spareDevices = 4;
 const udevTimeout = 2_000;
 /** New devices that one disk may try. */
 const newDevices = 8;
+/** The connections of the host are counted only beyond this number of our disks, because a migrating guest waits for that. */
+const fewDisks = 100;
 
 /**
  * Makes the devices for xapi, and spare ones for our next disks.
@@ -71,6 +73,7 @@ export async function takeNumber(
   for (let made = 0; made < newDevices; ) {
     const number = numbers.next().value;
     if (kernel.clientOf(number) !== undefined) continue;
+    if (number - firstNumber >= fewDisks) requireConnection(kernel);
     onChosen(number);
     if (!claim(number, socket)) continue;
     const isNew = !kernel.exists(number);
@@ -90,6 +93,22 @@ export async function takeNumber(
   throw new PluginError(
     'NbdFailed',
     `Another program opens each new NBD device before it is connected. Find it with "fuser -v /dev/nbd*", stop it, and repeat the call.`,
+  );
+}
+
+/** @throws PluginError `NbdFailed` if another connection would leave too few for xapi. */
+function requireConnection(kernel: NbdKernel): void {
+  const most = kernel.mostConnections - devicesOfXapi;
+  if (!Number.isFinite(most)) return;
+  let connected = 0;
+  for (const first of [0, firstNumber]) {
+    for (let number = first; number < first + firstNumber && kernel.exists(number); number++)
+      if (kernel.clientOf(number) !== undefined) connected++;
+  }
+  if (connected < most) return;
+  throw new PluginError(
+    'NbdFailed',
+    `This host runs ${connected} disks by NBD, and its kernel can serve no more. Start the VM on another host, or stop other VMs.`,
   );
 }
 

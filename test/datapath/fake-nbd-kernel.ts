@@ -5,6 +5,8 @@ import type { NbdKernel } from '../../datapath/nbd/kernel.ts';
 import { linkTarget } from '../../src/proc.ts';
 
 export class FakeNbdKernel implements NbdKernel {
+  /** As Linux 4.19. */
+  readonly mostConnections = 256;
   /** How often the kernel was asked. */
   questions = 0;
   readonly #folder: string;

@@ -47,6 +47,14 @@ it('asks the kernel as often for the 100th disk as for the second', async () => 
   expect(questions[99]).toBe(questions[1]);
 });
 
+it('refuses a disk in words while 24 connections are left for xapi', async () => {
+  const kernel = loadModule(24);
+  for (let number = 0; number < 10; number++) kernel.connect(number);
+  await work('start', 222);
+  await expect(work('start', 1)).rejects.toThrow(/runs 232 disks by NBD.* another host/);
+  expect(countForXapi(kernel)).toBe(24);
+});
+
 it('passes over devices that other programs have open or connected', async () => {
   const kernel = loadModule(24);
   kernel.open(1_000);
