@@ -87,6 +87,7 @@
       "sources": [
         "datapath/wait-for-space/calls.cc",
         "datapath/wait-for-space/early-release.cc",
+        "datapath/wait-for-space/flush-lun.cc",
         "datapath/wait-for-space/hang-up.cc",
         "datapath/wait-for-space/native-io.cc",
         "datapath/wait-for-space/silent-servers.cc",
