@@ -13,7 +13,7 @@ import { checkImage } from '../images/image.ts';
 import { countClients } from '../nbd/device.ts';
 import { republishDevice } from '../nbd/disk-device.ts';
 import { takeConnection } from '../nbd/take-connection.ts';
-import { type BlockNode, growth, type InputOutput, leafNode } from '../qemu/block-nodes.ts';
+import { type BlockNode, growth, type InputOutput, leafNode, type Place } from '../qemu/block-nodes.ts';
 import { controlQemu } from '../qemu/control.ts';
 import { describeCorruption } from '../qemu/corruption.ts';
 import {
@@ -95,7 +95,7 @@ export const qcow2FileDriver: DiskDriver<ProcessRecord, DiskServer> = {
     if (sentence !== undefined) noteDamage({ path: disk.path, sentence });
     await stopServer(disk, server, record, lossy, async (timeout) => {
       const io = record?.process?.io ?? unknownIo;
-      const nodeOf = (name: string, backing: string | null): BlockNode => leafNode(name, io, backing);
+      const nodeOf = (name: string, place: Place): BlockNode => leafNode(name, io, place);
       await flushProcess(disk.key, server.pid, disk.path, nodeOf, timeout);
       // QEMU leaves the file's modification time to the kernel (lazytime). The kernel would write it when
       // memory is short, and gfs2 would then have to ask other hosts.

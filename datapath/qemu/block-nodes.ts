@@ -33,6 +33,34 @@ export interface InputOutput {
    * QEMU's locks because of ours.
    */
   readonly locking?: 'off';
+  /** Absent for processes of earlier versions, which keep QEMU's defaults. */
+  readonly cache?: TableCache;
+}
+
+/** The memory for the tables of all images of a disk. */
+export interface TableCache {
+  readonly bytes: number;
+  /** Whether the last image of the chain has no tables. That cannot change while the disk runs. */
+  readonly hasRawRoot: boolean;
+}
+
+/** The place of an image in its chain. */
+export interface Place {
+  /** The node of its parent; null if it has no parent, or gets one later. */
+  readonly backing: string | null;
+  /** The number of images of the whole chain. */
+  readonly depth: number;
+}
+
+/** Bytes of a table that QEMU reads and writes at once. By default it writes a whole cluster for each flushed first write. */
+const tablePart = 4096;
+
+function cacheOptions({ cache }: InputOutput, { depth }: Place): BlockNode {
+  if (cache === undefined) return {};
+  return {
+    'l2-cache-entry-size': tablePart,
+    'l2-cache-size': Math.floor(cache.bytes / depth / tablePart) * tablePart,
+  };
 }
 
 /** Options of a node, as blockdev-add and blockdev-reopen take them (qapi/block-core.json of QEMU). */
@@ -53,9 +81,12 @@ export function blockNodes(
   return images
     .map((image, index) => {
       const name = index === 0 ? diskNode : parentNodeName(index);
-      const backing = index + 1 < images.length ? parentNodeName(index + 1) : null;
-      if (index === 0 && !readOnly) return leafNodes(name, image.path, io, backing);
-      return frozenNodes(name, image, io, backing);
+      const place = {
+        backing: index + 1 < images.length ? parentNodeName(index + 1) : null,
+        depth: images.length,
+      };
+      if (index === 0 && !readOnly) return leafNodes(name, image.path, io, place);
+      return frozenNodes(name, image, io, place);
     })
     .toReversed()
     .flat();
@@ -66,20 +97,30 @@ export function frozenNodes(
   name: string,
   { path, format }: ChainImage,
   io: InputOutput,
-  backing: string | null,
+  place: Place,
 ): readonly BlockNode[] {
-  return [...fileNodes(name, path, io, true), frozenNode(name, format, io, backing)];
+  return [...fileNodes(name, path, io, true), frozenNode(name, format, io, place)];
 }
 
 /** The format node of an image that is only read. */
 export function frozenNode(
   name: string,
   format: ChainImage['format'],
-  { direct }: InputOutput,
-  backing: string | null,
+  io: InputOutput,
+  place: Place,
 ): BlockNode {
-  const node = { driver: format, 'node-name': name, cache: { direct }, discard: 'unmap', 'read-only': true };
-  return { ...node, file: fileNodeName(name), ...(format === 'raw' ? {} : { backing }) };
+  const node = {
+    driver: format,
+    'node-name': name,
+    cache: { direct: io.direct },
+    discard: 'unmap',
+    'read-only': true,
+  };
+  return {
+    ...node,
+    file: fileNodeName(name),
+    ...(format === 'raw' ? {} : { backing: place.backing, ...cacheOptions(io, place) }),
+  };
 }
 
 export function parentNodeName(number: number): string {
@@ -103,33 +144,25 @@ export function frontOptions(readOnly: boolean, image = diskNode): BlockNode {
   };
 }
 
-/**
- * The nodes of a writable qcow2 image.
- *
- * @param backing the node of its parent; null if it has no parent, or gets one later.
- */
-export function leafNodes(
-  name: string,
-  path: string,
-  io: InputOutput,
-  backing: string | null,
-): readonly BlockNode[] {
-  return [...fileNodes(name, path, io, false), leafNode(name, io, backing)];
+/** The nodes of a writable qcow2 image. */
+export function leafNodes(name: string, path: string, io: InputOutput, place: Place): readonly BlockNode[] {
+  return [...fileNodes(name, path, io, false), leafNode(name, io, place)];
 }
 
 /**
  * The format node of a writable qcow2 image. QEMU needs all these options again whenever one of them changes.
  */
-export function leafNode(name: string, { direct }: InputOutput, backing: string | null): BlockNode {
+export function leafNode(name: string, io: InputOutput, place: Place): BlockNode {
   return {
     driver: 'qcow2',
     'node-name': name,
-    cache: { direct },
+    cache: { direct: io.direct },
     discard: 'unmap',
     'detect-zeroes': 'unmap',
     'read-only': false,
     file: fileNodeName(name),
-    backing,
+    backing: place.backing,
+    ...cacheOptions(io, place),
   };
 }
 

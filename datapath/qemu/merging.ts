@@ -10,6 +10,7 @@ import { PluginError } from '../../src/smapi/errors.ts';
 import { hasOpen } from '../disks/process.ts';
 import type { DiskMerging, MergePair } from '../disks/running-disk.ts';
 import { frozenNode, frozenNodes, leafNode, parentNodeName } from './block-nodes.ts';
+import { shareCache } from './caches.ts';
 import { isCopying } from './copy-job.ts';
 import { listImageNodes, mayWrite } from './graph.ts';
 import { type LiveDisk, withLiveDisk } from './live-disk.ts';
@@ -52,6 +53,8 @@ interface Neighbours {
   readonly isLeaf: boolean;
   readonly parent: string;
   readonly below: string | null;
+  /** The number of images of the chain after the merge. */
+  readonly depth: number;
 }
 
 /** Undefined unless the process reads the files that have these names now. */
@@ -72,7 +75,13 @@ async function findNeighbours(
     chain.length !== paths.length
   )
     return undefined;
-  return { above, isLeaf: place === 1, parent: node, below: chain[place + 2] ?? null };
+  return {
+    above,
+    isLeaf: place === 1,
+    parent: node,
+    below: chain[place + 2] ?? null,
+    depth: chain.length - 1,
+  };
 }
 
 async function canBegin(disk: LiveDisk, qmp: Qmp, pair: MergePair): Promise<boolean> {
@@ -85,17 +94,21 @@ async function canBegin(disk: LiveDisk, qmp: Qmp, pair: MergePair): Promise<bool
 async function leaveOutChild(disk: LiveDisk, qmp: Qmp, pair: MergePair): Promise<void> {
   const nodes = await findNeighbours(disk, qmp, pair);
   if (nodes === undefined) return;
-  const { above, isLeaf, below } = nodes;
+  const { above, isLeaf, below, depth } = nodes;
   const taken = await listImageNodes(qmp);
   let number = 1;
   while (taken.includes(parentNodeName(number))) number++;
   const merged = parentNodeName(number);
   try {
     // The old node of the parent has outdated tables in its cache.
-    for (const node of frozenNodes(merged, { path: pair.parent, format: 'qcow2' }, disk.io, below))
+    for (const node of frozenNodes(merged, { path: pair.parent, format: 'qcow2' }, disk.io, {
+      backing: below,
+      depth,
+    }))
       await qmp.execute('blockdev-add', node);
     faultPoint('live-merge.opened');
-    const options = isLeaf ? leafNode(above, disk.io, merged) : frozenNode(above, 'qcow2', disk.io, merged);
+    const place = { backing: merged, depth };
+    const options = isLeaf ? leafNode(above, disk.io, place) : frozenNode(above, 'qcow2', disk.io, place);
     await qmp.execute('blockdev-reopen', { options: [options] });
     faultPoint('live-merge.switched');
   } catch (error) {
@@ -108,4 +121,5 @@ async function leaveOutChild(disk: LiveDisk, qmp: Qmp, pair: MergePair): Promise
   }
   await recoverDisk(disk, qmp);
   faultPoint('live-merge.closed');
+  await shareCache(disk, qmp);
 }

@@ -3,6 +3,7 @@ import { faultPoint } from '../../src/fault-point.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
 import type { PreparedImage } from '../disks/running-disk.ts';
 import { leafNodes } from './block-nodes.ts';
+import { shareCache } from './caches.ts';
 import { closeImage, generationOf, leafNodeName, listImageNodes, topNode } from './graph.ts';
 import { type LiveDisk, withLiveDisk } from './live-disk.ts';
 import { type Qmp, QmpRefusal } from './qmp.ts';
@@ -26,9 +27,10 @@ export async function completeSwitch(disk: LiveDisk, qmp: Qmp): Promise<void> {
 }
 
 async function openImage(disk: LiveDisk, qmp: Qmp, path: string): Promise<string> {
-  const node = leafNodeName(1 + Math.max(...(await listImageNodes(qmp)).map(generationOf)));
+  const open = await listImageNodes(qmp);
+  const node = leafNodeName(1 + Math.max(...open.map(generationOf)));
   try {
-    for (const each of leafNodes(node, path, disk.io, null)) {
+    for (const each of leafNodes(node, path, disk.io, { backing: null, depth: open.length + 1 })) {
       await qmp.execute('blockdev-add', each);
       faultPoint(`live.added-${each.driver}`);
     }
@@ -47,6 +49,7 @@ async function switchTo(disk: LiveDisk, qmp: Qmp, node: string): Promise<void> {
     throw toFailure(disk, error);
   }
   faultPoint('live.switched');
+  await shareCache(disk, qmp);
 }
 
 function toFailure({ path }: LiveDisk, error: unknown): unknown {

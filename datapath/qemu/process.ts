@@ -28,7 +28,9 @@ import {
   frontObject,
   frontOptions,
   type InputOutput,
+  type Place,
 } from './block-nodes.ts';
+import { cacheOfDisk } from './caches.ts';
 import { diskExport } from './export.ts';
 import { flushesLun, openLun } from './flush-lun.ts';
 import { listChainNodes } from './graph.ts';
@@ -85,12 +87,14 @@ export async function startProcess(
   waitsFor(`the storage of the image ${path}`);
   const locking = mountOf(path)?.type.startsWith('nfs') === true ? ({ locking: 'off' } as const) : {};
   const direct = chain.images.every((image) => canOpen(image.path, constants.O_RDONLY | constants.O_DIRECT));
+  const cache = { bytes: cacheOfDisk(), hasRawRoot: chain.images.at(-1)?.format === 'raw' };
+  const io = { direct, cache, ...locking };
   try {
-    return await startWith(key, chain, readOnly, { direct, aio: direct ? 'native' : 'threads', ...locking });
+    return await startWith(key, chain, readOnly, { ...io, aio: direct ? 'native' : 'threads' });
   } catch (error) {
     // The kernel limits native AIO (fs.aio-max-nr), and QEMU may be built without it.
     if (!(direct && error instanceof PluginError && /\bAIO\b|aio=native/.test(error.message))) throw error;
-    return await startWith(key, chain, readOnly, { direct, aio: 'threads', ...locking });
+    return await startWith(key, chain, readOnly, { ...io, aio: 'threads' });
   }
 }
 
@@ -226,14 +230,14 @@ export function isServing(key: string): boolean {
 /**
  * Makes a disk's process flush all writes to the storage.
  *
- * @param nodeOf the current options of the disk's node, by its name and that of its parent.
+ * @param nodeOf the current options of the disk's node, by its name and its place.
  * @throws PluginError `FlushFailed`, `DiskUnresponsive`, `DeviceInUse` while its last writes wait for space.
  */
 export async function flushProcess(
   key: string,
   pid: number,
   path: string,
-  nodeOf: (name: string, backing: string | null) => BlockNode,
+  nodeOf: (name: string, place: Place) => BlockNode,
   timeout = flushLimit,
 ): Promise<void> {
   // 2 s more than the flush, so that its own error is reported first.
@@ -242,8 +246,9 @@ export async function flushProcess(
     // QMP has no flush command. But QEMU flushes a node before it changes the node's options, and reports
     // errors of that.
     await withQmp(processPaths(key).qmp, timeout, async (qmp) => {
-      const [node = diskNode, backing = null] = await listChainNodes(qmp);
-      await qmp.execute('blockdev-reopen', { options: [nodeOf(node, backing)] });
+      const chain = await listChainNodes(qmp);
+      const [node = diskNode, backing = null] = chain;
+      await qmp.execute('blockdev-reopen', { options: [nodeOf(node, { backing, depth: chain.length })] });
     });
   } catch (error) {
     if (error instanceof QmpRefusal) throw flushFailed(`the image ${path}`, error.message, error);

@@ -35,6 +35,7 @@ export const stuckDisks: readonly Step[] = [
     async run(stage) {
       const [guest, sr] = [await stage.guest(), await stage.sr()];
       const { host } = await guest.running();
+      assert.equal(await host.sh(`${findProcess}; cat /proc/$pid/oom_score_adj`, sr), '-900');
       await host.sh(`${findProcess}; kill -STOP $pid`, sr);
       const device = await awaitRequest(guest).finally(() => host.sh(`${findProcess}; kill -KILL $pid`, sr));
       await awaitIdle(host, device);

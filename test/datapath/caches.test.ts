@@ -1,0 +1,54 @@
+/** The tables of a running disk cost bounded memory, and few writes. */
+import { execFileSync } from 'node:child_process';
+import { readFileSync } from 'node:fs';
+import { expect, it } from 'vitest';
+import { useSr } from '../gc/use-sr.ts';
+import { long } from '../support/long.ts';
+
+const [KiB, MiB, GiB] = [2 ** 10, 2 ** 20, 2 ** 30];
+const sr = useSr();
+
+/** A number of the disk's process. */
+function counter(file: 'io' | 'status', name: string): number {
+  const text = readFileSync(`/proc/${sr.guests.processes()[0]}/${file}`, 'utf8');
+  return Number(new RegExp(`^${name}:\\s+(\\d+)`, 'm').exec(text)?.[1]);
+}
+
+/** Reads or writes 4 KiB at the start of each step of a disk. */
+function sweep(socket: string, size: number, step: number, ...more: readonly string[]): void {
+  const counts = ['-c', `${size / step}`, '-S', `${step}`, '-s', '4096', '-d', '8'];
+  execFileSync('qemu-img', ['bench', '-q', '-f', 'raw', ...counts, ...more, socket]);
+}
+
+it.each(['qcow2', 'raw'])(
+  'after a snapshot on %s, a flushed first write of 4 KiB writes at most 12',
+  async (format) => {
+    const { host, guests } = sr;
+    await host.makeSr({ 'image-format': format });
+    const volume = await host.makeVolume(BigInt(64 * MiB));
+    await sr.snapshot(volume);
+    const guest = await guests.start(volume);
+    await sr.snapshot(volume);
+    await guest.write(1, 0, 4 * KiB);
+    const before = counter('io', 'write_bytes');
+    for (let block = 1; block <= 30; block++) await guest.write(1, block * 4 * KiB, 4 * KiB);
+    const each = (counter('io', 'write_bytes') - before) / 30;
+    expect(each).toBeGreaterThanOrEqual(4 * KiB);
+    expect(each).toBeLessThanOrEqual(12 * KiB);
+  },
+);
+
+it('a disk of 256 GiB with 7 snapshots takes less than 160 MiB', long, async () => {
+  const { host, guests } = sr;
+  await host.makeSr();
+  const size = 256 * GiB;
+  const volume = await host.makeVolume(BigInt(size));
+  await guests.start(volume);
+  const socket = await guests.socket(volume);
+  for (let snapshots = 0; snapshots <= 7; snapshots++) {
+    if (snapshots > 0) await sr.snapshot(volume);
+    sweep(socket, size, GiB, '-w', '--pattern=1', '-o', `${MiB}`);
+  }
+  sweep(socket, size, 32 * MiB);
+  expect(counter('status', 'RssAnon') * KiB).toBeLessThan(160 * MiB);
+});
