@@ -22,7 +22,7 @@ export class Watchdog {
   /** Whether it runs although the device is closed. */
   #isAbandoned = false;
   #said = false;
-  #loading: Promise<void> | undefined;
+  #driver: 'untried' | 'loading' | 'tried' = 'untried';
 
   /** Feeds it, lets it run out, or switches it off. */
   update(lease: LeaseState, hasLuns: boolean): void {
@@ -32,6 +32,7 @@ export class Watchdog {
       else if (hasLuns) this.#feed(usual);
       else this.#switchOff();
     } catch (error) {
+      if (this.#driver === 'loading') return;
       if (!this.#said) log('info', `no watchdog is used: ${(error as Error).message}`);
       this.#said = true;
     }
@@ -52,9 +53,13 @@ export class Watchdog {
 
   /** Tries once to get a watchdog on a host that has none. */
   loadDriver(): void {
-    this.#loading ??= loadXenDriver().catch(({ message }: Error) =>
-      log('warning', `this host has no watchdog: ${message}`),
-    );
+    if (this.#driver !== 'untried') return;
+    this.#driver = 'loading';
+    void loadXenDriver()
+      .catch(({ message }: Error) => log('warning', `this host has no watchdog: ${message}`))
+      .finally(() => {
+        this.#driver = 'tried';
+      });
   }
 
   #open(): number {
