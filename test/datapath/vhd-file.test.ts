@@ -222,7 +222,7 @@ describe.skipIf(!hasBlktap)(`one disk${needsBlktap}`, () => {
     execFileSync('vhd-util', ['create', '-n', base, '-s', '64']);
     execFileSync('vhd-util', ['snapshot', '-e', '-n', image, '-p', base]);
     const refused = await host.failure('Datapath.activate', { uri: `vhd+file://${image}`, domain: '5' });
-    expect(refused.params[0]).toBe('ImageDamaged');
+    expect(refused.params[0]).toBe('ImageUnsupported');
     expect([isFree(image), traces()]).toEqual([true, []]);
   });
 

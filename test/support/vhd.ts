@@ -11,9 +11,8 @@ export const needsBlktap = hasBlktap ? '' : ' (SKIPPED: vhd-util and tap-ctl are
 
 /** Fills `length` bytes from `offset` with one byte, through a tapdisk of the test's own. */
 export function fillVhd(image: string, byte: number, offset: number, length: number): void {
-  const before = listTapdisks();
   execFileSync('tap-ctl', ['create', '-a', `vhd:${image}`]);
-  const made = listTapdisks().find(({ name }) => !before.some((other) => other.name === name));
+  const made = listTapdisks().find(({ path }) => path === image);
   if (made === undefined) throw new Error(`no tapdisk serves ${image}`);
   try {
     const socket = `/run/blktap-control/nbd${made.name}`;

@@ -152,7 +152,7 @@ describe.skipIf(!hasBlktap)(`in an SR of vhd images${needsBlktap}`, () => {
     ]) {
       expect((await host.failure('Volume.copy', request)).params).toEqual([
         'CannotCopy',
-        expect.stringContaining('copy its disk (xe vdi-copy)'),
+        expect.stringContaining('Use xe vdi-copy instead'),
       ]);
     }
     checkConsistent(host);
