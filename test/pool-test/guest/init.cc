@@ -1,7 +1,9 @@
 // The only program of the guest. It counts on all its disks, with a pause of `pause` milliseconds from the kernel's command line.
-// When the key data/question of its xenstore changes, it reads all disks, and reports in data/answer.
+// When the key data/question of its xenstore changes, it reads all disks, and reports in data/answer. The question "trim" makes
+// it destroy its first disk instead.
 #include <glob.h>
 #include <stdlib.h>
+#include <sys/ioctl.h>
 #include <sys/mount.h>
 #include <sys/reboot.h>
 #include <sys/syscall.h>
@@ -38,6 +40,18 @@ void FollowHotPlug(Disks& disks) {
   globfree(&found);
 }
 
+// Discards in a second process, so that a discard follows a write that hangs.
+[[noreturn]] void WriteAndTrim() {
+  constexpr unsigned long kDiscard = _IO(0x12, 119);
+  alignas(4096) static char data[256 << 10];
+  memset(data, 1, sizeof data);
+  const int disk = open("/dev/xvda", O_RDWR | O_DIRECT | O_DSYNC);
+  const uint64_t range[] = {0, sizeof data};
+  for (const bool trims = fork() == 0;; usleep(500'000)) {
+    [[maybe_unused]] const long result = trims ? ioctl(disk, kDiscard, range) : pwrite(disk, data, sizeof data, 0);
+  }
+}
+
 }  // namespace
 
 int main() {
@@ -50,6 +64,7 @@ int main() {
   Disks disks;
   for (std::string answered;; usleep(1000 * static_cast<useconds_t>(atoi(pause == nullptr ? "250" : pause)))) {
     const std::string question = AskXenstore(xenbus, kRead, "data/question");
+    if (question == "trim") WriteAndTrim();
     FollowHotPlug(disks);
     for (auto& [name, disk] : disks) disk.Count();
     if (question.empty() || question == answered) continue;

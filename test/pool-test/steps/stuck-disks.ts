@@ -1,32 +1,49 @@
-/** A VM can be shut down although its disk does not answer. */
+/** A VM can be shut down although its disk does not answer. These steps need multipathd, whose map they suspend. */
 import assert from 'node:assert/strict';
 import { eventually } from '../../../vagrant/scenarios/support/eventually.ts';
 import type { Guest } from '../guest.ts';
 import { type Host, within } from '../pool.ts';
+import type { Stage } from '../stage.ts';
 import type { Step } from '../step.ts';
 
-/** The process of the only running disk of a host. */
+/** The process of the only running disk of an SR. */
 const findProcess = 'pid=$(pgrep -f "[q]emu-storage-daemon.*/run/sr-mount/$1/")';
 
-/** Waits until the guest's next request waits in its device, and answers that device. */
-async function awaitRequest(guest: Guest): Promise<string> {
-  const { host, domain } = await guest.running();
+const inFlight = (host: Host, device: string): Promise<string> => host.run(['cat', `${device}/inflight`]);
+
+/** Runs an action while a request of the guest waits for the storage. The action gets the guest's device in /sys. */
+async function whileStalled(
+  stage: Stage,
+  guest: Guest,
+  action: (device: string) => Promise<void>,
+): Promise<void> {
+  const [sr, { host, domain }] = [await stage.sr(), await guest.running()];
   const numbers = await host.run(['cat', `/sys/bus/xen-backend/devices/vbd-${domain}-51712/physical_device`]);
   const device = `/sys/dev/block/${numbers
     .split(':')
     .map((part) => Number.parseInt(part, 16))
     .join(':')}`;
-  await eventually('a request waits', { within: within / 4, every: 2 }, async () =>
-    assert.match(await host.run(['cat', `${device}/inflight`]), /[1-9]/),
-  );
-  return device;
+  // The monitor would resume the device above the map.
+  const map = await host.sh('cat /sys/dev/block/$(mountpoint -d "/run/sr-mount/$1")/slaves/*/dm/name', sr);
+  await host.run(['dmsetup', 'suspend', '--nolockfs', map]);
+  try {
+    await eventually('a request waits', { within: within / 4, every: 2 }, async () =>
+      assert.match(await inFlight(host, device), /[1-9]/),
+    );
+    await action(device);
+  } finally {
+    await host.run(['dmsetup', 'resume', map]);
+  }
 }
 
-async function awaitIdle(host: Host, device: string): Promise<void> {
-  await eventually('the requests of the guest end', { within: 120, every: 2 }, async () =>
-    assert.doesNotMatch(await host.sh('cat "$1/inflight" 2> /dev/null || true', device), /[1-9]/),
-  );
-}
+/** Waits until xenwatch has been blocked for 3 s, and then until it is free. */
+const followXenwatch = `# xenwatch was never blocked, or stays so
+state() { read _ _ state _ < /proc/$xenwatch/stat; sleep 1; [ $state = D ]; }
+xenwatch=$(pgrep -x xenwatch); blocked=0
+for try in $(seq 150); do
+  if state; then blocked=$((blocked + 1)); elif [ $blocked -ge 3 ]; then echo $blocked; exit; else blocked=0; fi
+done
+exit 1`;
 
 export const stuckDisks: readonly Step[] = [
   {
@@ -36,35 +53,39 @@ export const stuckDisks: readonly Step[] = [
       const [guest, sr] = [await stage.guest(), await stage.sr()];
       const { host } = await guest.running();
       assert.equal(await host.sh(`${findProcess}; cat /proc/$pid/oom_score_adj`, sr), '-900');
-      await host.sh(`${findProcess}; kill -STOP $pid`, sr);
-      const device = await awaitRequest(guest).finally(() => host.sh(`${findProcess}; kill -KILL $pid`, sr));
-      await awaitIdle(host, device);
+      let device = '';
+      await whileStalled(stage, guest, async (stalled) => {
+        device = stalled;
+        await host.sh(`${findProcess}; kill -KILL $pid`, sr);
+      });
+      await eventually('the request fails', { within: 60, every: 2 }, async () =>
+        assert.doesNotMatch(await inFlight(host, device), /[1-9]/),
+      );
       await guest.xe('vm-shutdown', {}, '--force');
       await guest.start(host);
     },
   },
   {
     name: 'stalled-storage',
-    title: "the guest is shut down while its storage hangs, and does not block Xen's devices",
+    title: "a guest with a waiting discard is shut down while its storage hangs, and frees Xen's devices",
     async run(stage) {
-      const [guest, sr] = [await stage.guest(), await stage.sr()];
-      const { host } = await guest.running();
-      const freeze = (how: string): Promise<string> =>
-        host.sh(`dmsetup ${how} "$(findmnt -n -o SOURCE "/run/sr-mount/$1")"`, sr);
-      await freeze('suspend --nolockfs');
-      let shutdown: Promise<unknown> | undefined;
+      const guest = await stage.guest();
+      const { host, domain } = await guest.running();
+      let [seconds, shutdown] = ['', Promise.resolve('')];
       try {
-        const device = await awaitRequest(guest);
-        // Its deactivate waits for the storage.
-        shutdown = guest.xe('vm-shutdown', {}, '--force');
-        shutdown.catch(() => {});
-        await awaitIdle(host, device);
-        assert.doesNotMatch(await host.run(['ps', '-o', 'stat=', '-C', 'xenwatch']), /D/, 'xenwatch waits.');
-      } finally {
-        await freeze('resume');
+        await host.run(['xenstore-write', `/local/domain/${domain}/data/question`, 'trim']);
+        await whileStalled(stage, guest, async () => {
+          // Its deactivate waits for the storage.
+          shutdown = guest.xe('vm-shutdown', {}, '--force');
+          shutdown.catch(() => {});
+          seconds = await host.sh(followXenwatch);
+        });
         await shutdown;
+      } finally {
+        // It has destroyed its count.
+        await stage.removeGuests('qcow2');
       }
-      await guest.start(host);
+      return `xenwatch waited for ${seconds} s`;
     },
   },
 ];
