@@ -7,6 +7,7 @@
 import { rmSync, writeFileSync } from 'node:fs';
 import { attempt } from '../../scsi/disks/host-command.ts';
 import { mapOver } from '../../scsi/disks/multipath.ts';
+import { spreadWriteCache } from '../../scsi/disks/write-cache.ts';
 import { hostPaths } from '../../src/host-paths.ts';
 import { makeHostFolder } from '../../src/own-folder.ts';
 import { log } from '../../src/posix/log.ts';
@@ -24,8 +25,13 @@ export interface AdmittedPath {
 /** Has a file for each disk that was removed from the map, so that a restarted monitor adds these disks again, and no others. */
 const folderOf = (scsiId: string): string => `${hostPaths.run}/removed-paths/${encodeURIComponent(scsiId)}`;
 
-/** Adds the removed paths that are registered now. Then removes unregistered ones, unless no other path would be left. */
 export async function admitPaths(scsiId: string, paths: readonly AdmittedPath[]): Promise<void> {
+  await changeMap(scsiId, paths);
+  await spreadWriteCache(paths.filter(({ isRegistered }) => isRegistered).map(({ disk }) => disk));
+}
+
+/** Adds the removed paths that are registered now. Then removes unregistered ones, unless no other path would be left. */
+async function changeMap(scsiId: string, paths: readonly AdmittedPath[]): Promise<void> {
   const folder = folderOf(scsiId);
   for (const disk of listFolder(folder)) {
     const path = paths.find((each) => each.disk === disk);
@@ -45,7 +51,7 @@ export async function admitPaths(scsiId: string, paths: readonly AdmittedPath[])
 
 /** Adds all removed paths again, when this host has left the LUN. */
 export async function restorePaths(scsiId: string, disks: readonly string[]): Promise<void> {
-  await admitPaths(
+  await changeMap(
     scsiId,
     disks.map((disk) => ({ disk, isRegistered: true })),
   );

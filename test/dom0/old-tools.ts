@@ -87,7 +87,7 @@ export const oldTools: Readonly<Record<string, OldTool>> = {
   multipathd: {
     source: 'multipath-tools 0.4.9, multipathd/main.c and cli.c',
     options: '-d -v -k',
-    words: 'add del path map resize reconfigure show config',
+    words: 'add del path map reload resize reconfigure show config',
   },
   'nbd-client': {
     source: 'nbd 3.24, nbd-client.c, by getopt_long_only(3)',

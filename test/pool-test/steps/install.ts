@@ -68,6 +68,11 @@ export const setUp: readonly Step[] = [
   },
 ];
 
+const readCacheModes = `device=/sys/dev/block/$(mountpoint -d "/run/sr-mount/$1")
+cat $device/queue/write_cache
+while [ ! -e $device/device ]; do device=$(ls -d $device/slaves/* | head -n 1); done
+sg_modes --page=8 --dbd --raw /dev/\${device##*/} | od -An -tu1 -j10 -N1`;
+
 export const create: readonly Step[] = [
   {
     name: 'probe',
@@ -89,6 +94,20 @@ export const create: readonly Step[] = [
     name: 'sr-create',
     title: 'xe sr-create plugs the SR on all hosts',
     run: async (stage) => void (await stage.sr()),
+  },
+  {
+    name: 'write-cache',
+    title: "each host sends flushes to the SR's LUN, if that has a write cache",
+    async run(stage) {
+      const sr = await stage.sr();
+      const modes = await stage.pool.onAll(async (host) => {
+        // The third byte of the caching page has the bit WCE (SBC-3).
+        const [mode, flags] = (await host.sh(readCacheModes, sr)).split('\n');
+        assert.equal(mode, (Number(flags) & 4) === 0 ? 'write through' : 'write back', `on ${host.name}`);
+        return mode;
+      });
+      return modes[0];
+    },
   },
 ];
 

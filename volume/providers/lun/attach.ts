@@ -1,6 +1,9 @@
 /** SR.attach of an SR on a LUN. */
+
 import { statfsSync } from 'node:fs';
+import { basename } from 'node:path';
 import type { ClusterStatus } from '../../../cluster/index.ts';
+import { learnWriteCache } from '../../../scsi/disks/write-cache.ts';
 import { waitsFor } from '../../../src/call/deadline.ts';
 import { log } from '../../../src/posix/log.ts';
 import { PluginError } from '../../../src/smapi/errors.ts';
@@ -134,6 +137,7 @@ async function connectAndMount(
     stopAt('attach.checked');
     const { guardedDevice, guardLun } = await loadCluster();
     await guardLun(scsiId);
+    await learnWriteCache(paths.map((path) => basename(path.device)));
     const guarded = await guardedDevice(scsiId, device);
     stopAt('attach.guarded');
     await mountSr(guarded, uuid, lockTable);
