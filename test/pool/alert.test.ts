@@ -48,7 +48,8 @@ test('admins are told once of a disk that is lost, unless it was so for a moment
 
 /** A stopped disk that waits for a merge, and the file of its parent. */
 async function makeMerge(): Promise<{ readonly key: string; readonly parent: string }> {
-  const { key, ...volume } = await host.makeVolume(16n << 20n);
+  const volume = await host.makeVolume(16n << 20n);
+  const { key } = volume;
   fill(volume, 1, 0, 4 << 20);
   const snapshot = await host.call('Volume.snapshot', { sr: host.uuid, key });
   fill(await host.call('Volume.stat', { sr: host.uuid, key }), 2, 0, 1 << 20);
