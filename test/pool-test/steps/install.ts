@@ -100,6 +100,11 @@ export const create: readonly Step[] = [
     title: "each host sends flushes to the SR's LUN, if that has a write cache",
     async run(stage) {
       const sr = await stage.sr();
+      // This host then finds a LUN that is reserved, as after a boot.
+      const late = stage.pool.after(stage.pool.entry);
+      for (const uuid of await stage.pool.uuids('pbd', { 'sr-uuid': sr, 'host-uuid': late.uuid }))
+        await stage.pool.xe('pbd-unplug', { uuid });
+      await stage.plug(sr);
       const modes = await stage.pool.onAll(async (host) => {
         // The third byte of the caching page has the bit WCE (SBC-3).
         const [mode, flags] = (await host.sh(readCacheModes, sr)).split('\n');
