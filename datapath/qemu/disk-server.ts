@@ -17,7 +17,7 @@ import { addDevice, type DeviceRecord, removeDevices } from '../nbd/recorded-dev
 import { requireWritten } from '../wait-for-space/last-writes.ts';
 import { diskNode } from './block-nodes.ts';
 import { beginCopy, cancelCopy, endCopies, pollCopy } from './copy-job.ts';
-import { hangUp } from './hang-up.ts';
+import { hangUp, hasHungUp } from './hang-up.ts';
 import { resumeWrites } from './pausing.ts';
 import { endProcess, isServing } from './process.ts';
 import { recoverResize } from './serve-again.ts';
@@ -59,7 +59,9 @@ export const servedByQemu = {
   metersOf: ({ process, nbd }) => ({ device: nbd && basename(devicePath(nbd)), pid: process?.pid }),
   async find({ key }, record) {
     const pid = findProcess(key, record?.process?.pid);
-    return pid === undefined ? undefined : { pid, serving: isServing(key) && hasItsDevice(record?.nbd) };
+    return pid === undefined
+      ? undefined
+      : { pid, serving: isServing(key) && !hasHungUp(key) && hasItsDevice(record?.nbd) };
   },
   serves: ({ serving }) => serving,
   copying: {
@@ -158,7 +160,8 @@ export async function stopServer(
   }
   const isWritten = record?.mode === 'read-write';
   if (!lossy) await requireWritten(pid, path);
-  await disconnectDevice(key, record?.nbd, isWritten, lossy);
+  // A device without a connection cannot be flushed. The process has all writes that it has acknowledged.
+  await disconnectDevice(key, record?.nbd, isWritten && !hasHungUp(key), lossy);
   faultPoint('deactivate.disconnected');
   // A process that is already ending takes no commands.
   const canFlush = record?.process !== undefined && existsSync(processPaths(key).qmp);

@@ -7,12 +7,16 @@ export function takesHangUp(key: string): Readonly<Record<string, string>> {
   return { GFS2_SR_DISK_FOLDER: processPaths(key).folder };
 }
 
+/** Whether a process has ended its connections. The disk can then only be stopped. */
+export function hasHungUp(key: string): boolean {
+  return existsSync(processPaths(key).hungUp);
+}
+
 /** Sends the request without waiting. Answers whether an earlier one is done. Processes of earlier versions take none. */
 export function hangUp(key: string): boolean {
-  const { hangUp: request, hungUp } = processPaths(key);
-  if (existsSync(hungUp)) return true;
+  if (hasHungUp(key)) return true;
   try {
-    closeSync(openSync(request, constants.O_WRONLY | constants.O_NONBLOCK));
+    closeSync(openSync(processPaths(key).hangUp, constants.O_WRONLY | constants.O_NONBLOCK));
   } catch (error) {
     if (!['ENOENT', 'ENXIO'].includes((error as NodeJS.ErrnoException).code ?? '')) throw error;
   }

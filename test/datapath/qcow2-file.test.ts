@@ -373,9 +373,12 @@ describe('the process of a disk', () => {
     } finally {
       execFileSync('fsfreeze', ['--unfreeze', mount]);
     }
-    expect(readdirSync(join(host.run, 'disk', key))).toContain('hung-up');
     await guest.leave();
-    await host.call('Datapath.deactivate', { uri, domain: '5' });
+    // The next guest gets a new process, because the device of this one is cut off.
+    const before = diskProcesses(folder.path);
+    await host.call('Datapath.activate', { uri, domain: '6' });
+    expect(diskProcesses(folder.path)).not.toEqual(before);
+    await host.call('Datapath.deactivate', { uri, domain: '6' });
   });
 
   it('whose records and sockets were removed is refused in words, and let go by deactivate', async () => {
