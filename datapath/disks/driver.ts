@@ -117,12 +117,8 @@ export interface DiskDriver<R extends ActivationRecord, Server> {
    * kernel itself serves the disks.
    */
   processOf?(record: R): number | undefined;
-  /**
-   * Fails all requests of a disk's block device, now and later. Does not wait, and needs no state.
-   *
-   * @returns false if the call must be repeated.
-   */
-  failRequests?(key: string, record: R): boolean;
+  /** Fails the requests of a disk's block device, now and later. Does not wait, so repeat it while requests wait. Needs no state. */
+  failRequests?(key: string, record: R): void;
   /** Describes damage that a disk's server has met in its images. Does not touch the storage. */
   describeDamage?(key: string, record: R): string | undefined;
   /** Where the disk's reads and writes are counted. */

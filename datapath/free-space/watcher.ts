@@ -157,12 +157,13 @@ async function serveClosingDisks(): Promise<never> {
       const [abandoned, before] = [listAbandoned([...disks.values()]), checks];
       checks = new Map(abandoned.map(({ key }) => [key, (before.get(key) ?? 0) + 1]));
       for (const { key, path, failRequests } of abandoned) {
-        if ((checks.get(key) ?? 0) < abandonedChecks || !failRequests()) continue;
-        checks.delete(key);
-        log(
-          'warning',
-          `the last requests of the disk ${path} have failed, because its VM is off and its storage does not answer`,
-        );
+        const count = checks.get(key) ?? 0;
+        if (count === abandonedChecks)
+          log(
+            'warning',
+            `the last requests of the disk ${path} fail, because its VM is off and its storage does not answer`,
+          );
+        if (count >= abandonedChecks) failRequests();
       }
       const paused = [...disks.values()].filter((disk) => disk.isPaused());
       if (paused.length > 0) await Promise.all((await listClosing(paused)).map(letRequestsPass));

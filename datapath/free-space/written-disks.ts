@@ -25,7 +25,7 @@ export interface WrittenDisk {
   readonly letPass: () => Promise<void>;
   readonly serveAgain: () => Promise<void>;
   /** See DiskDriver.failRequests. */
-  readonly failRequests: () => boolean;
+  readonly failRequests: () => void;
 }
 
 /**
@@ -46,7 +46,7 @@ function listDisks<R extends ActivationRecord, Server>(
     .filter(({ record }) => record.mode === 'read-write')
     .map(({ key, record }) => ({
       ...toDisk(key, record, processOf?.(record), pausing),
-      failRequests: () => failRequests?.(key, record) === true,
+      failRequests: () => failRequests?.(key, record),
       get guestDevice() {
         return record.domains.some(isGuest) ? metersOf(record).device : undefined;
       },

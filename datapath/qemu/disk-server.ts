@@ -52,9 +52,8 @@ export const servedByQemu = {
   describeHost: () => [`NBD devices: ${isNbdLoaded() ? 'available' : 'missing, load the module nbd'}`],
   processOf: ({ process }) => process?.pid,
   failRequests(key, { process, nbd }) {
-    if (process !== undefined && isProcessOf(key, process.pid) && !hangUp(key)) return false;
+    if (process !== undefined && isProcessOf(key, process.pid) && !hangUp(key)) return;
     if (nbd !== undefined) cutDevice(key, nbd);
-    return true;
   },
   metersOf: ({ process, nbd }) => ({ device: nbd && basename(devicePath(nbd)), pid: process?.pid }),
   async find({ key }, record) {
@@ -160,8 +159,10 @@ export async function stopServer(
   }
   const isWritten = record?.mode === 'read-write';
   if (!lossy) await requireWritten(pid, path);
-  // A device without a connection cannot be flushed. The process has all writes that it has acknowledged.
-  await disconnectDevice(key, record?.nbd, isWritten && !hasHungUp(key), lossy);
+  // A device without a connection cannot be flushed, and its last requests keep it open. The process has all acknowledged writes.
+  const isCut = hasHungUp(key);
+  if (isCut && record?.nbd !== undefined) cutDevice(key, record.nbd);
+  await disconnectDevice(key, record?.nbd, isWritten && !isCut, lossy);
   faultPoint('deactivate.disconnected');
   // A process that is already ending takes no commands.
   const canFlush = record?.process !== undefined && existsSync(processPaths(key).qmp);

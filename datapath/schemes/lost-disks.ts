@@ -37,7 +37,7 @@ function listWithoutProcess<R extends ActivationRecord, Server>({
       key,
       path: record.path,
       pid: processOf(record),
-      failRequests: () => void failRequests?.(key, record),
+      failRequests: () => failRequests?.(key, record),
     }))
     .filter(({ key, pid }) => pid === undefined || !isProcessOf(key, pid));
 }
