@@ -43,6 +43,7 @@ export function describeHarm(
     `This test changes the pool of ${hosts.join(', ')}:`,
     `- It formats ${secondLun === undefined ? `the LUN ${lun}` : `the LUNs ${lun} and ${secondLun}`}. It refuses a LUN that carries data.`,
     '- It installs gfs2-iscsi-sr, makes VMs and SRs, restarts toolstacks, and reboots each host.',
+    '- It shuts a guest down while its storage hangs. That can crash the kernel of XCP-ng.',
     ...(power === undefined ? [] : ["- It cuts the hosts' power and networks, and crashes their kernels."]),
     '- It destroys all VMs and SRs whose names begin with "gfs2-sr pool-test".',
   ];
