@@ -5,7 +5,7 @@
     {
       "target_name": "all_addons",
       "type": "none",
-      "dependencies": ["native/binding.gyp:iscsi_initiator", "posix", "loop", "group", "relay", "bound-command", "scsi-command", "follow-kernel-log", "ha-script", "start", "take-connection", "wait_for_space", "kill_only_when_sure"]
+      "dependencies": ["native/binding.gyp:iscsi_initiator", "posix", "loop", "group", "relay", "bound-command", "scsi-command", "follow-kernel-log", "ha-script", "start", "take-connection", "wait_for_space", "flush_lun", "kill_only_when_sure"]
     },
     {
       "target_name": "posix",
@@ -87,7 +87,6 @@
       "sources": [
         "datapath/wait-for-space/calls.cc",
         "datapath/wait-for-space/early-release.cc",
-        "datapath/wait-for-space/flush-lun.cc",
         "datapath/wait-for-space/hang-up.cc",
         "datapath/wait-for-space/native-io.cc",
         "datapath/wait-for-space/silent-servers.cc",
@@ -96,6 +95,17 @@
       "cflags": ["-Wall", "-Wextra", "-Werror", "-fvisibility=hidden"],
       "ldflags": ["-nodefaultlibs", "-Wl,--no-as-needed"],
       "libraries": ["-l:libpthread.so.0", "-lc"]
+    },
+    {
+      # Loaded into all processes that write to an SR.
+      "target_name": "flush_lun",
+      "type": "shared_library",
+      "product_prefix": "",
+      "product_dir": "<(PRODUCT_DIR)",
+      "sources": ["src/posix/flush-lun.cc"],
+      "cflags": ["-Wall", "-Wextra", "-Werror", "-fvisibility=hidden"],
+      "ldflags": ["-nodefaultlibs"],
+      "libraries": ["-lc"]
     },
     {
       # Loaded into dlm_controld, and into the programs of the host that its unit starts.

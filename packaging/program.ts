@@ -21,11 +21,8 @@ export const addons: readonly string[] = ['posix', 'iscsi_initiator', 'loop', 'g
   join(root, 'build/Release', `${name}.node`),
 );
 
-/**
- * Libraries that disk processes preload (datapath/wait-for-space/), and that dlm_controld preloads
- * (cluster/guard/kill-only-when-sure.cc).
- */
-const preloaded = ['wait_for_space', 'kill_only_when_sure'].map((name) =>
+/** Libraries that other programs preload; binding.gyp names them. */
+const preloaded = ['wait_for_space', 'flush_lun', 'kill_only_when_sure'].map((name) =>
   join(root, 'build/Release', `${name}.so`),
 );
 
@@ -37,6 +34,8 @@ export function copyProgram(bundles: string, program: string): void {
     copyExecutable(join(root, 'build/Release', name), join(program, name));
   mkdirSync(join(program, 'runtime'), { recursive: true });
   copyExecutable(process.execPath, join(program, 'runtime/node'));
+  // The loader finds it by its name here. It would split a path that has blanks.
+  symlinkSync('../flush_lun.so', join(program, 'runtime/flush_lun.so'));
 }
 
 /** Copies the files that the programs load and start, without the runtime and the launcher. */

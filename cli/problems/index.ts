@@ -24,6 +24,8 @@ export const kinds = [
   'hosts',
   /** Some paths to a LUN, or to a host, are lost. */
   'paths',
+  /** A power cut of the array could lose data that guests have flushed. */
+  'write-cache',
   /** A merge keeps failing. */
   'coalescing',
   /** Garbage is not collected, or not fast enough. */

@@ -1,5 +1,6 @@
 /** Finds the state of attached SRs. */
 import type { ActiveDisk } from '../../datapath/running/index.ts';
+import { mountOf } from '../../src/mounts.ts';
 import { formatSize } from '../../src/size.ts';
 import { type AttachedSr, findAttached, listAttached } from '../../volume/attached/attached.ts';
 import {
@@ -8,6 +9,7 @@ import {
   describeLostDisks,
   listDisksOf,
 } from '../../volume/health/running-disks.ts';
+import { describeDroppedFlushes } from '../../volume/health/write-cache.ts';
 import type { Space } from '../../volume/providers/index.ts';
 import { depthLimit } from '../../volume/trees/depth.ts';
 import type { Problem } from '../problems/index.ts';
@@ -42,6 +44,7 @@ function stateOf(sr: AttachedSr, { storage, garbage }: Answers<'storage' | 'garb
   const found = 'found' in storage ? storage.found : undefined;
   const isUsable = found?.usable === true;
   const space = found === undefined || found.space.total === 0n ? undefined : found.space;
+  const disks = listDisksOf(sr);
   const problems = [
     problem('lost-disk', describeLostDisks(sr)),
     ...(found === undefined || !isUsable
@@ -50,6 +53,7 @@ function stateOf(sr: AttachedSr, { storage, garbage }: Answers<'storage' | 'garb
     // If the storage fails, its own problem is enough.
     isUsable ? catalogProblem(garbage) : undefined,
     ...('found' in garbage ? garbage.found.faults : []),
+    problem('write-cache', describeDroppedFlushes(mountOf(sr.path), disks)),
   ];
   const isOutdated = 'found' in garbage && garbage.found.outdated !== undefined;
   const state = 'found' in storage ? storage.found.health[0] : storage.failure;
@@ -57,7 +61,7 @@ function stateOf(sr: AttachedSr, { storage, garbage }: Answers<'storage' | 'garb
     sr,
     state: state === 'Healthy' && isOutdated ? 'Outdated' : state,
     space,
-    disks: listDisksOf(sr),
+    disks,
     garbage: 'found' in garbage ? garbage.found : undefined,
     problems: problems.flatMap((each) => (each === undefined ? [] : [{ ...each, sr: sr.uuid }])),
   };

@@ -81,6 +81,8 @@ export interface DiskDriver<R extends ActivationRecord, Server> {
   readonly isSharable: boolean;
   /** Set if the volumes of SRs are disks of this scheme. */
   readonly servesVolumes?: true;
+  /** Set if a guest's flush of an image on gfs2 does not reach the array. */
+  readonly dropsFlushes?: true;
   /** Absent if disks cannot be paused. Their guests then get errors when the storage is full. */
   readonly pausing?: Pausing<R>;
   /** Absent if disks cannot be copied while they run. */

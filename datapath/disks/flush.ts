@@ -1,5 +1,6 @@
 import { closeSync, constants, fsyncSync, openSync } from 'node:fs';
 import { waitsFor } from '../../src/call/deadline.ts';
+import { flushLun, preload } from '../../src/commands/preload.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
 
 /** Milliseconds for a flush. The page cache can hold gigabytes of writes. */
@@ -35,7 +36,7 @@ async function flushElsewhere(path: string): Promise<void> {
   try {
     // sync(1) before coreutils 8.24 would flush all filesystems of the host instead.
     const args = ['if=/dev/null', `of=${path}`, 'conv=nocreat,notrunc,fsync', 'status=none'];
-    await run('dd', args, { timeout: lossyLimit });
+    await run('dd', args, { timeout: lossyLimit, environment: preload(flushLun) });
   } catch (error) {
     throw error instanceof CommandError ? flushFailed(path, error.message, error) : error;
   }

@@ -32,7 +32,6 @@ import {
 } from './block-nodes.ts';
 import { cacheOfDisk } from './caches.ts';
 import { diskExport } from './export.ts';
-import { flushesLun, openLun } from './flush-lun.ts';
 import { listChainNodes } from './graph.ts';
 import { takesHangUp } from './hang-up.ts';
 import { QmpRefusal, withQmp } from './qmp.ts';
@@ -68,8 +67,6 @@ export interface ServedNodes {
   readonly objects?: readonly BlockNode[];
   /** Locked descriptors that the process inherits and keeps. */
   readonly locks: readonly number[];
-  /** The descriptor of a device that the process flushes after each flush of an image. */
-  readonly lun?: number | undefined;
 }
 
 /**
@@ -107,11 +104,7 @@ async function startWith(
   const nodes = blockNodes(chain.images, readOnly, io);
   makeProcessFolder(key);
   const path = chain.images[0]?.path ?? '';
-  using lun = readOnly ? undefined : openLun(mountOf(path));
-  return {
-    pid: await serveNodes(key, { path, nodes, locks: chain.descriptors, lun: lun?.fd }, readOnly),
-    io,
-  };
+  return { pid: await serveNodes(key, { path, nodes, locks: chain.descriptors }, readOnly), io };
 }
 
 /** Makes a new folder for a disk's process, which only root can use. */
@@ -128,23 +121,20 @@ export function makeProcessFolder(key: string): void {
  * @throws as {@link startProcess}.
  */
 export async function serveNodes(key: string, served: ServedNodes, readOnly: boolean): Promise<number> {
-  const { path, locks, lun } = served;
+  const { path, locks } = served;
   const paths = processPaths(key);
   const [alive, output] = [openSync(paths.alive, 'w', 0o600), openSync(paths.log, 'a', 0o600)];
   let started: DetachedProcess;
   try {
-    const inherit = [alive, ...locks, ...(lun === undefined ? [] : [lun])];
     const { startDetached } = await import('../../src/commands/detached-process.ts');
     started = await startDetached('qemu-storage-daemon', commandLine(paths, served, readOnly), {
       output,
-      inherit,
+      inherit: [alive, ...locks],
       environment: {
         ...keepBuffers,
         ...waitForSpace(paths.mayFail),
         ...releaseEarly(locks.length),
         ...takesHangUp(key),
-        // Inherited descriptors begin at 3.
-        ...(lun === undefined ? {} : flushesLun(2 + inherit.length)),
       },
     });
   } catch (error) {

@@ -46,6 +46,7 @@ export const rawFileDriver: DiskDriver<LoopRecord, LoopBinding> = {
   isRecord: (record): record is LoopRecord => Number.isSafeInteger((record as Partial<LoopRecord>).loop),
   isSharable: true,
   servesVolumes: true,
+  dropsFlushes: true,
   async check({ path }) {
     checkImage(path, 'raw');
     await loadLoopModule();

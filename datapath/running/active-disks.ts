@@ -17,6 +17,8 @@ export interface ActiveDisk {
   /** `paused` until there is free space; `lost` if the disk's process died while the disk was in use. */
   readonly state: 'running' | 'paused' | 'lost';
   readonly meters: DiskMeters;
+  /** See DiskDriver.dropsFlushes. */
+  readonly dropsFlushes: boolean;
 }
 
 /** Lists the disks that are in use on this host, by their records. */
@@ -33,12 +35,13 @@ export function listActiveDisks(): readonly ActiveDisk[] {
 function listUsed<R extends ActivationRecord, Server>({
   isRecord,
   metersOf,
+  dropsFlushes,
 }: DiskDriver<R, Server>): readonly Omit<ActiveDisk, 'state'>[] {
   return listRecords(isRecord)
     .map(({ record }) => record)
     .filter(({ domains }) => domains.length > 0)
     .map((record) => {
       const { path, disk, mode, domains } = record;
-      return { path, disk, mode, domains, meters: metersOf(record) };
+      return { path, disk, mode, domains, meters: metersOf(record), dropsFlushes: dropsFlushes === true };
     });
 }

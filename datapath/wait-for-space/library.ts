@@ -3,23 +3,20 @@
  * there is space, without help from other processes, and the disk's process sees no error. It is loaded
  * before the process's own libraries.
  */
-import { nativeFile } from '../../src/addon.ts';
+import { flushLun, preload } from '../../src/commands/preload.ts';
 import { openFiles } from '../../src/proc.ts';
 
 /** A process has this memory file open while any of its writes wait (waiting.cc). */
 const mark = '/memfd:waits-for-space (deleted)';
 
 /**
- * The environment variables that make the writes of a disk's process wait for space.
+ * The environment variables that make the writes of a disk's process wait for space, and its flushes reach the array.
  *
  * @param mayFail while this file exists, writes without space fail as they would without the library.
  * @throws PluginError `AddonMissing`.
  */
 export function waitForSpace(mayFail?: string): Readonly<Record<string, string>> {
-  const file = nativeFile('wait_for_space.so');
-  // The first variable is for programs of the host. The second is for programs of the package, which ignore
-  // LD_PRELOAD of the host.
-  const library = { LD_PRELOAD: file, GFS2_SR_PRELOAD: file };
+  const library = preload('wait_for_space.so', flushLun);
   return mayFail === undefined ? library : { ...library, GFS2_SR_MAY_FAIL: mayFail };
 }
 

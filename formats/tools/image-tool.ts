@@ -1,3 +1,4 @@
+import { flushLun, preload } from '../../src/commands/preload.ts';
 import type { CommandError, CommandOptions, CommandResult } from '../../src/commands/run.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
 import { noSpace } from '../../src/storage-errors.ts';
@@ -30,7 +31,10 @@ export async function runImageTool(
 ): Promise<CommandResult> {
   const { CommandError: Failure, run } = await import('../../src/commands/run.ts');
   try {
-    return await run(tool.command, args, options);
+    return await run(tool.command, args, {
+      ...options,
+      environment: { ...preload(flushLun), ...options.environment },
+    });
   } catch (error) {
     if (!(error instanceof Failure)) throw error;
     if (error.message.includes('is not installed')) throw toolMissing(tool);

@@ -206,7 +206,8 @@ class Keeper {
     const std::string home = bundle_.substr(0, bundle_.rfind('/'));
     const std::string runtime = home + "/runtime";
     const std::string loader = runtime + "/loader", node = runtime + "/node", program = home + "/standby.cjs";
-    const char* words[] = {loader.c_str(), "--library-path", runtime.c_str(), "--argv0", node.c_str(), node.c_str(),
+    const char* words[] = {loader.c_str(), "--library-path", runtime.c_str(), "--preload", "flush_lun.so",
+                           "--argv0", node.c_str(), node.c_str(),
                            // A call uses little memory at a time.
                            "--max-semi-space-size=2", "--expose-gc", program.c_str(), bundle_.c_str(), nullptr};
     const pid_t pid = fork();

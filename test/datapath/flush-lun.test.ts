@@ -1,48 +1,83 @@
-/** An ext4 without barriers stands for gfs2, which this kernel may lack. */
+/** An ext4 without barriers stands for gfs2, which this kernel may lack. The lab's scenario write-cache has the real one. */
 import { execFileSync } from 'node:child_process';
-import { closeSync, mkdirSync, openSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { flushesLun, openLun } from '../../datapath/qemu/flush-lun.ts';
 import { waitForSpace } from '../../datapath/wait-for-space/library.ts';
-import { type Mount, mountOf } from '../../src/mounts.ts';
+import { mountOf } from '../../src/mounts.ts';
+import { fill } from '../support/disk.ts';
+import { programFile } from '../support/installation.ts';
 import { mountSmallStorage } from '../support/small-storage.ts';
-import { useFolder } from './host.ts';
+import { VolumeHost } from '../support/volume-host.ts';
 
-const folder = useFolder();
+const fake = { GFS2_SR_FAKE_GFS2: '1' };
 const rounds = 20;
 
-function mountStorage(): Mount {
-  const path = join(folder.path, 'storage');
-  mkdirSync(path);
-  folder.undo.push(mountSmallStorage(join(folder.path, 'ext4'), path, 64).unmount);
-  execFileSync('mount', ['-o', 'remount,nobarrier', path]);
-  execFileSync('qemu-img', ['create', '-q', '-f', 'qcow2', join(path, 'disk.qcow2'), '4M']);
-  return mountOf(path) as Mount;
+function makeHost(): VolumeHost {
+  const host = new VolumeHost();
+  host.defer(mountSmallStorage(join(host.folder, 'ext4'), host.path, 256).unmount);
+  execFileSync('mount', ['-o', 'remount,nobarrier', host.path]);
+  execFileSync('rmdir', [join(host.path, 'lost+found')]);
+  return host;
 }
 
-/** Writes and flushes one block again and again. Answers the flushes of the device. */
-function countFlushes({ path, device }: Mount, lun?: number): number {
-  const read = (): number =>
-    Number(readFileSync(`/sys/dev/block/${device}/stat`, 'utf8').trim().split(/ +/)[15]);
-  const commands = Array.from({ length: rounds }, () => ['-c', 'write 0 4k', '-c', 'flush']).flat();
+/** Counts the flushes of the device below a host's SR during some work. */
+async function countFlushes({ path }: VolumeHost, work: () => unknown): Promise<number> {
+  const file = `/sys/dev/block/${mountOf(path)?.device}/stat`;
+  const read = (): number => Number(readFileSync(file, 'utf8').trim().split(/ +/)[15]);
   const before = read();
-  execFileSync('qemu-io', ['-t', 'none', ...commands, join(path, 'disk.qcow2')], {
-    env: { ...process.env, ...waitForSpace(), ...(lun === undefined ? {} : flushesLun(3)) },
-    stdio: ['ignore', 'ignore', 'ignore', lun ?? 'ignore'],
-  });
+  await work();
   return read() - before;
 }
 
-it('each flush of QEMU reaches the device below a filesystem that sends none', () => {
-  const mount = mountStorage();
-  expect(countFlushes(mount)).toBe(0);
-  using lun = openLun({ ...mount, type: 'gfs2' });
-  expect(countFlushes(mount, lun?.fd)).toBeGreaterThanOrEqual(rounds);
+/** Writes and flushes one block again and again, with the libraries of a disk's process. */
+function overwrite({ path }: VolumeHost, environment: object, wrapper: readonly string[] = []): void {
+  const image = join(path, 'disk.qcow2');
+  execFileSync('qemu-img', ['create', '-q', '-f', 'qcow2', image, '4M']);
+  const commands = Array.from({ length: rounds }, () => ['-c', 'write 0 4k', '-c', 'flush']).flat();
+  execFileSync('env', [...wrapper, 'qemu-io', '-t', 'none', ...commands, image], {
+    env: { ...process.env, ...waitForSpace(), ...environment },
+    stdio: 'ignore',
+  });
+}
+
+it('each flush of QEMU reaches the device below gfs2, and other filesystems pay nothing', async () => {
+  using host = makeHost();
+  expect(await countFlushes(host, () => overwrite(host, {}))).toBe(0);
+  expect(await countFlushes(host, () => overwrite(host, fake))).toBeGreaterThanOrEqual(rounds);
 });
 
-it('a flush fails if the device refuses it', () => {
-  const refusing = openSync('/dev/null', 'r');
-  folder.undo.push(() => closeSync(refusing));
-  expect(() => countFlushes(mountStorage(), refusing)).toThrow(/Command failed/);
+it('a flush fails if the device cannot be flushed', () => {
+  using host = makeHost();
+  const hidden = ['unshare', '-m', 'sh', '-c', 'mount --bind /dev/null "$0" && exec "$@"'];
+  expect(() => overwrite(host, fake, [...hidden, mountOf(host.path)?.source ?? ''])).toThrow(
+    /Command failed/,
+  );
+});
+
+it('a change of the catalog reaches the device', async () => {
+  using host = makeHost();
+  const sr = await host.makeSr();
+  const { key } = await host.makeVolume();
+  const rename = (...variables: readonly string[]): Promise<number> =>
+    countFlushes(host, () =>
+      host.call('Volume.set_name', { sr, key, new_name: crypto.randomUUID() }, ['env', ...variables]),
+    );
+  expect(await rename()).toBe(0);
+  expect(await rename('GFS2_SR_FAKE_GFS2=1')).toBeGreaterThan(0);
+});
+
+it('the program that merges images flushes the device itself', async () => {
+  using host = makeHost();
+  const sr = await host.makeSr({ 'image-format': 'qcow2' });
+  const { key } = await host.makeVolume();
+  const snapshot = await host.call('Volume.snapshot', { sr, key });
+  fill(await host.call('Volume.stat', { sr, key }), 7, 0, 4096);
+  await host.call('Volume.destroy', { sr, key: snapshot.key });
+  const trace = join(host.folder, 'trace');
+  const calls = ['-f', '-y', '--decode-pids=comm', '-e', 'trace=fdatasync', '-o', trace];
+  execFileSync('strace', [...calls, programFile('gfs2-sr'), 'gc', 'run', sr], {
+    env: { ...process.env, ...host.environment, ...fake },
+  });
+  expect(readFileSync(trace, 'utf8')).toMatch(/<qemu-img> +fdatasync\(\d+<\/dev\/loop/);
 });

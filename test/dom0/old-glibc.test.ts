@@ -74,7 +74,7 @@ it('gives programs of the host only these libraries', () => {
   expect(texts).not.toMatch(/LD_(LIBRARY_PATH|AUDIT)"?[=:]/);
   const preloaded = [
     ...[...texts.matchAll(/LD_PRELOAD=(\/[^\s"]+)/g)].map(([, file = '']) => file),
-    waitForSpace().LD_PRELOAD ?? '',
+    ...(waitForSpace().LD_PRELOAD ?? '').split(':'),
   ];
   expect(binaries.map((file) => basename(file))).toEqual(
     expect.arrayContaining(preloaded.map((file) => basename(file))),

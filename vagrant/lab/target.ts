@@ -38,7 +38,8 @@ export interface Lun {
   readonly mebibytes: number;
   /** 32 hexadecimal digits. The SCSI id depends on them; see {@link scsiId}. */
   readonly serial: string;
-  readonly access: 'rw' | 'ro';
+  /** `cached` is writable, with a write cache that a power cut of the target empties. */
+  readonly access: 'rw' | 'ro' | 'cached';
   /** Whether initiators see the LUN. An unmapped LUN keeps its data. */
   readonly mapped: boolean;
   /** The number of its part of the disk. */
@@ -165,7 +166,7 @@ export class IscsiTarget {
     await this.#change(name, { mapped: true });
   }
 
-  /** Makes a LUN read-only or writable. Use it only for unused LUNs, because sessions lose the LUN for a moment. */
+  /** Changes the access to a LUN. Use it only for unused LUNs, because sessions lose the LUN for a moment. */
   async setAccess(name: LunName, access: Lun['access']): Promise<void> {
     await this.#change(name, { access });
   }

@@ -27,6 +27,7 @@ import { twoNetworks } from './u-networks.ts';
 import { ups } from './ups.ts';
 import { arrayFailover } from './v-array-failover.ts';
 import { manyLosses } from './w-many-losses.ts';
+import { writeCache } from './write-cache.ts';
 import { hba } from './x-hba.ts';
 import { habits } from './y-habits.ts';
 import { neighbours } from './z-neighbours.ts';
@@ -62,4 +63,5 @@ export const catalogue: readonly Scenario[] = [
   ups,
   coldStart,
   nightly,
+  writeCache,
 ];
