@@ -37,7 +37,7 @@ NODE := node_modules/node-linux-$(ARCH)/bin/node
 AS_ROOT := $(if $(filter 0,$(shell id -u)),,sudo -E)
 GYP := $(NODE) node_modules/node-gyp/bin/node-gyp.js --nodedir=$(CURDIR)/node_modules/node-linux-$(ARCH) --loglevel=warn
 SOURCES = $(shell find src scsi formats volume datapath cluster cli plugins native/lib -name '*.ts' -not -name '*.test.ts')
-NATIVE_SOURCES = $(shell find native src datapath cluster packaging -name '*.cc' -o -name '*.h' -o -name '*.gyp')
+NATIVE_SOURCES = $(shell find native src datapath cluster volume packaging -name '*.cc' -o -name '*.h' -o -name '*.gyp')
 
 .PHONY: FORCE help demo test test-all test-tools simulate mutate lint asan bench install package pool-test clean packages root lab lab-box lab-check lab-down \
   lab-install lab-packages lab-scenario lab-ssh lab-up npm-compiled npm-sources

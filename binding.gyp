@@ -5,7 +5,7 @@
     {
       "target_name": "all_addons",
       "type": "none",
-      "dependencies": ["native/binding.gyp:iscsi_initiator", "posix", "loop", "group", "relay", "bound-command", "scsi-command", "follow-kernel-log", "ha-script", "start", "take-connection", "wait_for_space", "flush_lun", "kill_only_when_sure"]
+      "dependencies": ["native/binding.gyp:iscsi_initiator", "posix", "loop", "group", "relay", "bound-command", "scsi-command", "follow-kernel-log", "ha-script", "start", "take-connection", "wait_for_space", "flush_lun", "keep_label", "kill_only_when_sure"]
     },
     {
       "target_name": "posix",
@@ -103,6 +103,17 @@
       "product_prefix": "",
       "product_dir": "<(PRODUCT_DIR)",
       "sources": ["src/posix/flush-lun.cc"],
+      "cflags": ["-Wall", "-Wextra", "-Werror", "-fvisibility=hidden"],
+      "ldflags": ["-nodefaultlibs"],
+      "libraries": ["-lc"]
+    },
+    {
+      # Loaded into fsck.gfs2.
+      "target_name": "keep_label",
+      "type": "shared_library",
+      "product_prefix": "",
+      "product_dir": "<(PRODUCT_DIR)",
+      "sources": ["volume/providers/lun/keep-label.cc"],
       "cflags": ["-Wall", "-Wextra", "-Werror", "-fvisibility=hidden"],
       "ldflags": ["-nodefaultlibs"],
       "libraries": ["-lc"]

@@ -194,6 +194,15 @@ export const commands: Readonly<Record<string, Command>> = {
     summary: 'List the repairs of an attached SR. With --yes, make them.',
     run: async (args, terminal) => (await import('./sr/repair.ts')).repair(args, terminal),
   },
+  'sr fsck': {
+    usage: '(SR | KEY=VALUE...) [--yes|--block|--unblock] [< SECRETS]',
+    summary: 'Check the gfs2 of an SR that no host has attached. With --yes, repair it.',
+    details: [
+      'Use it if gfs2 withdraws again after a reset of the host. Never run fsck.gfs2 yourself, because it erases the label of the SR.',
+      'xapi knows the device-config of SR. Without xapi, give it as for gfs2-sr sr adopt.',
+    ],
+    run: async (args, terminal) => (await import('./sr/fsck.ts')).fsck(args, terminal),
+  },
   'sr upgrade': {
     usage: 'SR [--dry-run|--yes]',
     summary:

@@ -9,6 +9,7 @@ import { checkRequirements, collectFacts } from './requirements.ts';
 import type { ScsiDisk } from './reservations/index.ts';
 
 export { isGoingOn } from './dlm.ts';
+export { listLunUsers, takeTurnOnLun } from './lun-users.ts';
 
 /** A host of the cluster. */
 export interface ClusterMember {

@@ -7,10 +7,11 @@ import { lunFaultPoints } from '../volume/providers/lun/fault-points.ts';
 import { imageFaultPoints, remapFaultPoints, runningFaultPoints } from '../volume/trees/fault-points.ts';
 import { mergeFaultPoints, runningMergeFaultPoints } from '../volume/trees/merge-fault-points.ts';
 
-const { adopt, ...srs } = lunFaultPoints;
+const { adopt, fsck, ...srs } = lunFaultPoints;
 const all = {
   srs,
   adopt,
+  fsck,
   images: imageFaultPoints,
   merges: mergeFaultPoints,
   running: {

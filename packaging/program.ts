@@ -22,7 +22,7 @@ export const addons: readonly string[] = ['posix', 'iscsi_initiator', 'loop', 'g
 );
 
 /** Libraries that other programs preload; binding.gyp names them. */
-const preloaded = ['wait_for_space', 'flush_lun', 'kill_only_when_sure'].map((name) =>
+const preloaded = ['wait_for_space', 'flush_lun', 'keep_label', 'kill_only_when_sure'].map((name) =>
   join(root, 'build/Release', `${name}.so`),
 );
 

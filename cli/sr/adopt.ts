@@ -1,12 +1,10 @@
-import { checkTypedConfig, correctKeys } from '../../volume/config/typed-config.ts';
-import type { Configuration, OwnedSr } from '../../volume/providers/driver/index.ts';
+import { checkTypedConfig } from '../../volume/config/typed-config.ts';
+import type { OwnedSr } from '../../volume/providers/driver/index.ts';
 import { loadProvider } from '../../volume/providers/index.ts';
 import { readFlags, UsageError } from '../command/index.ts';
 import type { Terminal } from '../text/terminal.ts';
 import { introduceSr } from '../text/xe.ts';
-
-/** Keys of a device-config with secret values. Other processes can read arguments, so these values must not be there. */
-const secrets = ['chappassword', 'incoming_chappassword'];
+import { readDeviceConfig } from './device-config.ts';
 
 /** `gfs2-sr sr adopt` */
 export async function adopt(args: readonly string[], { print, readInput }: Terminal): Promise<void> {
@@ -14,12 +12,10 @@ export async function adopt(args: readonly string[], { print, readInput }: Termi
     args.filter((word) => word.startsWith('-')),
     ['--yes'],
   );
-  const open = correctKeys(readPairs(args.filter((word) => !word.startsWith('-'))));
-  if (secrets.some((key) => key in open)) {
-    throw new UsageError('a password must come on standard input, where no other process sees it');
-  }
-  const secret = 'chapuser' in open ? readPairs((await readInput()).split(/\r?\n/).filter(Boolean)) : {};
-  const configuration = correctKeys({ ...open, ...secret });
+  const { open, configuration } = await readDeviceConfig(
+    args.filter((word) => !word.startsWith('-')),
+    readInput,
+  );
   const provider = await loadProvider(checkTypedConfig(configuration).provider);
   if (provider.findOwner === undefined || provider.adopt === undefined) {
     throw new UsageError('only an SR on a LUN belongs to a cluster');
@@ -37,17 +33,6 @@ export async function adopt(args: readonly string[], { print, readInput }: Termi
   }
   print('If the pool does not know the SR, run:');
   for (const line of introduceSr(sr, open)) print(`  ${line}`);
-}
-
-function readPairs(words: readonly string[]): Configuration {
-  const pairs = new Map<string, string>();
-  for (const word of words) {
-    const [, key, value] = /^(?:device-config:)?([\w-]+)=(.*)$/s.exec(word) ?? [];
-    // The message does not repeat the word, because it may be a secret.
-    if (key === undefined || value === undefined) throw new UsageError('each word must be KEY=VALUE');
-    pairs.set(key, value);
-  }
-  return Object.fromEntries(pairs);
 }
 
 function describeOwner({ uuid, name, cluster, attached, copyOf }: OwnedSr): readonly string[] {

@@ -16,13 +16,22 @@ export function attachedSrs(): readonly AttachedSr[] {
  * @throws NamedError `Sr_not_attached`; Error if there are several such SRs.
  */
 export function findSr(named: string): AttachedSr {
-  const exact = findAttached(named);
-  if (exact !== undefined) return exact;
+  return findAttached(named) ?? chooseSr(attachedSrs(), named) ?? getAttached(named);
+}
+
+/**
+ * Chooses one of some SRs in the same way.
+ *
+ * @throws Error if there are several such SRs.
+ */
+export function chooseSr<S extends Pick<AttachedSr, 'uuid' | 'name'>>(
+  srs: readonly S[],
+  named: string,
+): S | undefined {
   const begins = (uuid: string): boolean => named.length >= shortest && uuid.startsWith(named.toLowerCase());
-  const [found, ...others] = attachedSrs().filter(({ uuid, name }) => name === named || begins(uuid));
-  if (found === undefined) return getAttached(named);
-  if (others.length === 0) return found;
-  const meant = [found, ...others].map(({ uuid }) => uuid).join(', ');
+  const found = srs.filter(({ uuid, name }) => name === named || begins(uuid));
+  if (found.length <= 1) return found[0];
+  const meant = found.map(({ uuid }) => uuid).join(', ');
   throw new Error(`${JSON.stringify(named)} can be any of these SRs, so name one by its uuid: ${meant}`);
 }
 

@@ -4,7 +4,9 @@ import type { Key, LunPath } from '../reservations/index.ts';
 import { hostBeside } from '../reservations/keys.ts';
 import { decodeSlot, encodeSlot, type Place, type Slot, slotLength } from './slot.ts';
 
-const [start, end] = [8_192, 49_152];
+/** Its first byte, and the byte after its last one. */
+export const slotArea = [8_192, 49_152] as const;
+const [start, end] = slotArea;
 /** The limit for the hosts of a cluster. */
 const mostSlots = 32;
 

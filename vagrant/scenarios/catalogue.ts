@@ -6,6 +6,7 @@ import { coldStart } from './cold-start.ts';
 import { powerCut } from './d-power-cut.ts';
 import { targetAway } from './e-target-away.ts';
 import { grow } from './f-grow.ts';
+import { fsck } from './fsck.ts';
 import { attachAndDetach } from './g-attach.ts';
 import { killBetweenSteps } from './h-kill.ts';
 import { powerOff } from './i-power-off.ts';
@@ -64,4 +65,5 @@ export const catalogue: readonly Scenario[] = [
   coldStart,
   nightly,
   writeCache,
+  fsck,
 ];

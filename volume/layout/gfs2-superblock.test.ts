@@ -3,7 +3,7 @@ import { mkdtempSync, openSync, readSync, rmSync, truncateSync, writeFileSync, w
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
-import { decodeSuperblock, superblockLength, superblockOffset, withLockTable } from './gfs2-superblock.ts';
+import { decodeSuperblock, superblockLength, superblockOffset, withText } from './gfs2-superblock.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'superblock-'));
 afterAll(() => rmSync(directory, { recursive: true }));
@@ -31,8 +31,9 @@ it('reads the superblock of mkfs.gfs2', () => {
 });
 
 it('replaces the lock table, and tunegfs2 reads the new one', () => {
-  const block = withLockTable(
+  const block = withText(
     format('-p', 'lock_dlm', '-t', 'pool-a:a-long-name-of-a-lock-table'),
+    'lockTable',
     'pool-b:sr2',
   );
   expect(decodeSuperblock(block)?.lockTable).toBe('pool-b:sr2');

@@ -46,24 +46,32 @@ export function decodeSuperblock(block: Uint8Array): Gfs2Superblock | undefined 
   };
 }
 
-/** Bytes for the lock table, including a NUL at the end. */
-const tableLength = 64;
+/**
+ * The lock protocol of a filesystem that waits for its repair. No kernel knows it, so no host can mount the filesystem. fsck.gfs2 would
+ * replace its own `fsck_dlm` before it has flushed its last writes.
+ */
+export const blockedProtocol = 'sr_fsck';
+
+/** The offsets of the texts. Each has 64 bytes, including a NUL at the end. */
+const offsets = { lockProtocol: 96, lockTable: 160 } as const;
+const textLength = 64;
+
+export type SuperblockText = keyof typeof offsets;
 
 /**
- * Replaces the lock table in a superblock. No host may have the filesystem mounted. The superblock has no
- * checksum.
+ * Replaces a text in a superblock. The kernel reads the superblock only when it mounts, and never writes it. It has no checksum.
  *
  * @param block as for {@link decodeSuperblock}.
  * @returns a changed copy of `block`.
  */
-export function withLockTable(block: Uint8Array, lockTable: string): Uint8Array {
-  const name = Buffer.from(lockTable);
-  if (decodeSuperblock(block) === undefined || name.length >= tableLength) {
-    throw new RangeError('not a superblock, or a lock table of too many bytes');
+export function withText(block: Uint8Array, field: SuperblockText, value: string): Uint8Array {
+  const bytes = Buffer.from(value);
+  if (decodeSuperblock(block) === undefined || bytes.length >= textLength) {
+    throw new RangeError('not a superblock, or a text of too many bytes');
   }
   const changed = Buffer.from(block);
-  changed.fill(0, 160, 160 + tableLength);
-  name.copy(changed, 160);
+  changed.fill(0, offsets[field], offsets[field] + textLength);
+  bytes.copy(changed, offsets[field]);
   return changed;
 }
 

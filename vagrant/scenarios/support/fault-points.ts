@@ -31,13 +31,18 @@ export async function adoptFaultPoints(): Promise<readonly string[]> {
   return (await allPoints()).adopt;
 }
 
+/** Those of gfs2-sr sr fsck. */
+export async function fsckFaultPoints(): Promise<readonly string[]> {
+  return (await allPoints()).fsck;
+}
+
 /** Those of calls on volumes, and of merges. */
 export async function imageFaultPoints(): Promise<ImageFaultPoints> {
   return await allPoints();
 }
 
 async function allPoints(): Promise<
-  ImageFaultPoints & { readonly srs: FaultPoints; readonly adopt: readonly string[] }
+  ImageFaultPoints & { readonly srs: FaultPoints } & Readonly<Record<'adopt' | 'fsck', readonly string[]>>
 > {
   return JSON.parse(await runHere(['packaging/fault-points.ts']));
 }
@@ -55,7 +60,7 @@ export async function putFaultPoints(host: Host): Promise<{ remove(): Promise<vo
   await host.sh(
     'cd "$1"; mkdir -p usr/sbin usr/libexec/gfs2-iscsi-sr; mv ./*.cjs usr/libexec/gfs2-iscsi-sr; ' +
       'cp -a /usr/sbin/gfs2-sr usr/sbin; cp -a /usr/libexec/xapi-storage-script usr/libexec; ' +
-      'cd usr/libexec/gfs2-iscsi-sr; cp -a /usr/libexec/gfs2-iscsi-sr/{launcher,bound-command,scsi-command,*.node} .; ' +
+      'cd usr/libexec/gfs2-iscsi-sr; cp -a /usr/libexec/gfs2-iscsi-sr/{launcher,bound-command,scsi-command,*.node,*.so} .; ' +
       'ln -s /usr/libexec/gfs2-iscsi-sr/{runtime,carried} .',
     [installation],
   );

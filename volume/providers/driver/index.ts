@@ -85,6 +85,8 @@ export interface Provider {
   findOwner?(configuration: Configuration): Promise<OwnedSr>;
   /** Moves that SR to this cluster. */
   adopt?(configuration: Configuration): Promise<void>;
+  /** Works on the filesystem of the SR of a device-config. Absent if the filesystem is not ours. */
+  fsck?(configuration: Configuration): Promise<Fsck>;
   /** Finds an SR that an interrupted call had connected to this host but not yet recorded as attached. */
   findHalfAttached?(uuid: string): AttachedSr | undefined;
 }
@@ -110,4 +112,22 @@ export interface Growth {
   /** Bytes of the filesystem before and after. They are equal if the LUN had no new space. */
   readonly before: bigint;
   readonly after: bigint;
+}
+
+/** Receives the output of a check of a filesystem, and can stop the check. */
+export interface FsckOutput {
+  readonly onLine: (line: string) => void;
+  readonly signal: AbortSignal;
+}
+
+export type FsckResult = 'clean' | 'repaired' | 'damaged';
+
+/** The filesystem of an SR. `check` and `repair` fail while any host has the SR attached. */
+export interface Fsck {
+  /** Changes nothing. */
+  check(output: FsckOutput): Promise<{ readonly result: FsckResult; readonly isBlocked: boolean }>;
+  /** Blocks the SR until its filesystem is whole. Returns the device-config that attaches it. */
+  repair(output: FsckOutput): Promise<{ readonly result: FsckResult; readonly configuration: Configuration }>;
+  /** No host can attach a blocked SR. Hosts that have it attached keep it. */
+  setBlocked(isBlocked: boolean): Promise<void>;
 }

@@ -27,7 +27,7 @@ export interface LunReach {
 export interface LunUse extends LunReach {
   /** The SR's uuid. */
   readonly uuid: string;
-  /** `create` also stands for an SR that is being adopted. */
+  /** `create` also stands for an SR that is being adopted or repaired. */
   readonly purpose: 'create' | 'attach';
   readonly scsiId: string;
   /** The lock table of the filesystem. */

@@ -9,7 +9,7 @@ import { describeContent } from '../../probe/content.ts';
 import type { Configuration, OwnedSr } from '../driver/index.ts';
 import type { SeenLun } from '../driver/transport.ts';
 import { connectLun } from './connect.ts';
-import { changeLabel, readSrContent, renameLockTable } from './device-label.ts';
+import { changeLabel, changeSuperblock, readSrContent } from './device-label.ts';
 import { stopAt } from './fault-points.ts';
 import { withLunLock } from './lun-lock.ts';
 import { loadCluster } from './parts.ts';
@@ -86,7 +86,7 @@ async function takeOver(seen: SeenLun, uuid: string): Promise<void> {
     for (const path of devices) await requireSame(path, uuid);
     await using _ = await takeLunOver(scsiId, devices, cluster);
     stopAt('adopt.taken');
-    await renameLockTable(device, lockTable);
+    await changeSuperblock(device, 'lockTable', lockTable);
     stopAt('adopt.renamed');
     // Until this write, the label marks the LUN as a copy, also if the filesystem is already renamed.
     await changeLabel(device, (label) => label && { ...label, clusterName: cluster.name, scsiId, hosts: {} });

@@ -14,7 +14,7 @@ import type { SeenLun, Transport } from '../driver/transport.ts';
 import { admit } from './admission.ts';
 import { type Claim, claimLun, requireStaleClaim } from './claim.ts';
 import { attempt, connectLun } from './connect.ts';
-import { changeLabel, readSrContent, renameLockTable } from './device-label.ts';
+import { changeLabel, changeSuperblock, readSrContent } from './device-label.ts';
 import { stopAt } from './fault-points.ts';
 import { withLunLock } from './lun-lock.ts';
 import { clearTraces, discard, makeFilesystem } from './mkfs.ts';
@@ -126,7 +126,7 @@ async function make(seen: SeenLun, cluster: string, identity: NewSr, takesOver: 
     return claim.label;
   });
   stopAt('create.reclaimed');
-  await renameLockTable(device, lockTable);
+  await changeSuperblock(device, 'lockTable', lockTable);
   stopAt('create.named');
   used.add(async () => {
     if (findMount(mountPath(uuid)) !== undefined) await unmountSr(uuid);

@@ -4,9 +4,10 @@ import { readDevice, writeDevice } from '../../../scsi/disks/device-io.ts';
 import { PluginError } from '../../../src/smapi/errors.ts';
 import {
   decodeSuperblock,
+  type SuperblockText,
   superblockLength,
   superblockOffset,
-  withLockTable,
+  withText,
 } from '../../layout/gfs2-superblock.ts';
 import { decodeLabel, encodeLabel, type Label, labelLength, labelOffset } from '../../layout/label.ts';
 import { type Content, recogniseContent, regions } from '../../probe/content.ts';
@@ -36,13 +37,13 @@ export async function changeLabel(
   await writeDevice(device, offset, bytes);
 }
 
-/** Writes another lock table into the superblock of a filesystem that no host has mounted. */
-export async function renameLockTable(device: string, lockTable: string): Promise<void> {
+/** Changes the lock table or the lock protocol of a filesystem, for the hosts that mount it from now on. */
+export async function changeSuperblock(device: string, field: SuperblockText, value: string): Promise<void> {
   const block = await readDevice(device, superblockOffset, superblockLength);
   if (decodeSuperblock(block) === undefined) {
-    throw new PluginError('MkfsFailed', `mkfs.gfs2 left no superblock on ${device}; see the kernel's log.`);
+    throw new PluginError('MkfsFailed', `There is no superblock of gfs2 on ${device}; see the kernel's log.`);
   }
-  await writeDevice(device, superblockOffset, withLockTable(block, lockTable));
+  await writeDevice(device, superblockOffset, withText(block, field, value));
 }
 
 /** Wipes the superblock, which destroys the filesystem. */

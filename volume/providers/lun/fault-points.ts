@@ -19,6 +19,7 @@ export const lunFaultPoints = {
     'create.released',
   ],
   adopt: ['adopt.taken', 'adopt.renamed', 'adopt.labelled'],
+  fsck: ['fsck.connected', 'fsck.blocked', 'fsck.repaired', 'fsck.labelled', 'fsck.unblocked'],
   attach: [
     'attach.noted',
     'attach.logged-in',

@@ -28,7 +28,10 @@ export function judge(state: StorageState): { readonly health: Health; readonly 
   const { mounted, withdrawn, waits, paths, unreachableSince } = state;
   if (withdrawn) {
     const why = 'the kernel has cut its filesystem off after an error (gfs2 withdraw)';
-    return unusable('Unavailable', `This host must be reset to use the SR again: ${why}.`);
+    return unusable(
+      'Unavailable',
+      `This host must be reset to use the SR again: ${why}. If that happens again, repair the filesystem: gfs2-sr help sr fsck`,
+    );
   }
   if (!mounted)
     return unusable('Unreachable', 'The SR is not mounted on this host any more; attach it again.');

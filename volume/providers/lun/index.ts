@@ -37,6 +37,7 @@ export const lunProvider: Provider = {
   grow: async (sr) => await (await import('./grow.ts')).growSr(sr),
   findOwner: async (configuration) => await (await import('./adopt.ts')).findOwner(configuration),
   adopt: async (configuration) => await (await import('./adopt.ts')).adoptSr(configuration),
+  fsck: async (configuration) => (await import('./fsck.ts')).fsckOf(configuration),
   findHalfAttached,
 };
 

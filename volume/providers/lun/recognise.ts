@@ -1,6 +1,6 @@
 /** Checks that a LUN carries the SR to attach. */
 import { PluginError } from '../../../src/smapi/errors.ts';
-import { splitLockTable } from '../../layout/gfs2-superblock.ts';
+import { blockedProtocol, splitLockTable } from '../../layout/gfs2-superblock.ts';
 import type { Label } from '../../layout/label.ts';
 import { type Content, describeContent } from '../../probe/content.ts';
 
@@ -24,14 +24,18 @@ export interface RecognisedSr {
  * complete.
  *
  * @param where the path that was read, such as `/dev/sdb`.
- * @throws PluginError `SRMissing`, `SRIsACopy`, `WrongCluster`.
+ * @throws PluginError `SRMissing`, `SRIsACopy`, `SRBlocked`, `WrongCluster`.
  */
 export function recogniseSr(content: Content, expected: ExpectedSr, where: string): RecognisedSr {
   const { uuid, scsiId, cluster } = expected;
   const destroying = content.kind === 'unfinished' && content.label?.state === 'destroying';
   if ((content.kind !== 'sr' && !destroying) || content.label === undefined) {
     const next =
-      content.kind === 'unfinished' ? 'run SR.create again, or choose another LUN' : 'choose its LUN';
+      content.kind === 'unfinished'
+        ? 'run SR.create again, or choose another LUN'
+        : content.kind === 'other' && content.superblock?.uuid === uuid
+          ? `write its label again with gfs2-sr sr fsck ${uuid} --yes`
+          : 'choose its LUN';
     throw missing(expected, where, describeContent(content), next);
   }
   const { label, superblock } = content;
@@ -48,6 +52,12 @@ export function recogniseSr(content: Content, expected: ExpectedSr, where: strin
     throw new PluginError(
       'SRIsACopy',
       `The LUN ${scsiId} (${where}) is a copy of SR "${label.name}" (${uuid}), which lives on LUN ${label.scsiId}. Attach that LUN. If it no longer exists, run gfs2-sr sr adopt for this copy.`,
+    );
+  }
+  if (superblock.lockProtocol === blockedProtocol) {
+    throw new PluginError(
+      'SRBlocked',
+      `The SR "${label.name}" (${uuid}) is blocked for the repair of its filesystem. If no repair runs, start one: gfs2-sr sr fsck ${uuid} --yes`,
     );
   }
   const table = splitLockTable(superblock.lockTable);

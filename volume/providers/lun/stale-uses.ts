@@ -3,7 +3,7 @@ import { findUsesOf, forgetLunUse } from './lun-use.ts';
 import { unmountSr } from './mount.ts';
 
 /**
- * Disconnects a LUN that an interrupted SR.create or adoption on this host has left connected. The caller
+ * Disconnects a LUN that an interrupted SR.create, adoption or fsck on this host has left connected. The caller
  * holds the LUN's lock, so no such call is running.
  *
  * @param except the uuid of an SR that stays connected.
