@@ -129,9 +129,9 @@ export const commands: Readonly<Record<string, Command>> = {
     run: async (args, terminal) => (await import('./preflight/index.ts')).preflight(args, terminal),
   },
   diagnostics: {
-    usage: '',
-    summary: 'Print data for a bug report, without names and secrets',
-    run: async (args, terminal) => (await import('./diagnostics.ts')).diagnostics(args, terminal),
+    usage: '[--pool]',
+    summary: 'Print data for a bug report, without secrets. With --pool, explain fences.',
+    run: async (args, terminal) => (await import('./diagnostics/index.ts')).diagnostics(args, terminal),
   },
   alert: {
     usage: '',

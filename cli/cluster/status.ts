@@ -17,11 +17,11 @@ export async function status(args: readonly string[], terminal: Terminal): Promi
   const flags = readFlags(args, ['--json']);
   const state = await clusterState();
   if (flags.has('--json')) terminal.print(JSON.stringify(state));
-  else for (const line of describe(state, terminal)) terminal.print(line);
+  else for (const line of describeCluster(state, terminal)) terminal.print(line);
 }
 
 /** Formats the state for users. */
-function describe(state: ClusterState, terminal: Terminal): readonly string[] {
+export function describeCluster(state: ClusterState, terminal: Terminal): readonly string[] {
   const { members = [], lockspaces, guardedLuns, mounts, problem } = state;
   const nameOf = (id: number): string => members.find(({ nodeId }) => nodeId === id)?.name ?? `node ${id}`;
   const memberColumns: readonly Column<Member>[] = [

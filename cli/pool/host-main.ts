@@ -80,6 +80,10 @@ const calls: { readonly [Name in keyof HostCalls]: (args: Arguments) => Promise<
     stack: readStackSetting(),
     hasWatchdog: await hasWatchdogForHa(),
   }),
+  async report() {
+    const { reportHost } = await import('../../cluster/report/host-report.ts');
+    return await reportHost((await import('../../volume/diagnostics/report.ts')).describeHost);
+  },
   async 'restart-xapi'() {
     await run('systemctl', ['--no-block', 'restart', 'xapi.service']);
     return {};

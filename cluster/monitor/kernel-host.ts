@@ -21,6 +21,7 @@ import { configurationOf, formRecord, type MembersRecord, readRecord } from '../
 import { tellFenced as sendAlert } from '../pool/alerts.ts';
 import { timesOf } from '../witness/times.ts';
 import type { ClusterFacts } from './contact.ts';
+import { decisionRecord } from './decision-record.ts';
 import { admitPaths, leavePaths, pathsTo } from './kernel-paths.ts';
 import type { Host } from './monitor.ts';
 import { resetHost } from './reset.ts';
@@ -45,6 +46,7 @@ export const kernelHost: Host = {
   isUndecided: async () => (await askDlm())?.isUndecided === true,
   hasLeftoverLocks,
   reset: resetHost,
+  record: (account) => void decisionRecord.add(account),
   readRecord,
   adopt,
   reload,

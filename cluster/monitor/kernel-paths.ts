@@ -55,7 +55,7 @@ function nameOf({ name, scsiAddress }: Disk): string {
 }
 
 /** Includes every disk below the mounted device. After a rescan, the kernel may know such a disk by another id. */
-function disksOf(scsiId: string): readonly Disk[] {
+export function disksOf(scsiId: string): readonly Disk[] {
   // Starts at the disks, because a host can have hundreds of maps.
   const isBelow = ({ name }: Disk): boolean =>
     listSys(`block/${name}/holders`)

@@ -3,6 +3,7 @@
  * It touches no filesystem of an SR, and waits for no storage itself.
  */
 import { readFileSync } from 'node:fs';
+import { uptime } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { log } from '../../src/posix/log.ts';
 import { notifySystemd } from '../../src/systemd/notify.ts';
@@ -19,6 +20,7 @@ import { Invitations } from '../members/invitations.ts';
 import { plugLate } from '../pool/late-plug.ts';
 import { tryOpenPorts } from '../ports.ts';
 import { KernelPath } from '../reservations/index.ts';
+import { decisionRecord } from './decision-record.ts';
 import { followPool } from './follow-pool.ts';
 import { haHost } from './ha-host.ts';
 import { followKernelFaults } from './kernel-faults.ts';
@@ -33,6 +35,8 @@ import { xapiService } from './xapi-service.ts';
 const beat = 2_000;
 
 async function main(): Promise<void> {
+  const start = `The monitor starts, ${Math.round(uptime())} s after the boot.`;
+  void decisionRecord.add({ began: [start], ended: [], facts: [] });
   const monitor = new Monitor(kernelHost);
   const invitations = new Invitations(
     monitor.members,

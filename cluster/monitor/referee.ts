@@ -1,8 +1,9 @@
 /** Collects the facts for witness/decide.ts, and carries out the parts of its decision that need no LUN. */
 import type { GuardedLun } from '../guard/requests.ts';
 import { hostBeside } from '../reservations/keys.ts';
+import { type Account, Accountant } from '../witness/account.ts';
 import { decide } from '../witness/decide.ts';
-import type { Decision, LunDecision } from '../witness/facts.ts';
+import type { Decision, Facts, LunDecision } from '../witness/facts.ts';
 import type { Times } from '../witness/times.ts';
 import type { Contact } from './contact.ts';
 import type { WatchedLun } from './watched-lun.ts';
@@ -15,6 +16,8 @@ export interface RefereeHost extends WriteSuspensionHost {
   configuredHosts(): readonly number[];
   /** Resets the host at once. */
   reset(why: string): void;
+  /** Records a change of the decision, without waiting. Fake hosts may lack it. */
+  record?: ((account: Account) => void) | undefined;
 }
 
 export class Referee {
@@ -27,6 +30,7 @@ export class Referee {
   readonly #contact: Contact;
   /** One entry for each fence that dlm waits for. */
   readonly #requests: number[] = [];
+  readonly #accountant = new Accountant();
 
   constructor(host: RefereeHost, contact: Contact) {
     this.#host = host;
@@ -54,7 +58,7 @@ export class Referee {
     }
     const { answeredAt, steadyAt, silentSince, heard, heardSince, changedAt, departures, isUpgraded } = ring;
     const leases = this.leases();
-    const decision = decide({
+    const known: Facts = {
       now: performance.now(),
       times: this.#host.times,
       self: facts?.nodeId ?? (luns[0] && hostBeside(luns[0].key, luns[0].key)) ?? 0,
@@ -80,7 +84,10 @@ export class Referee {
       hasHa: leases !== undefined,
       leases: leases ?? new Map(),
       nameOf: (host) => facts?.members.find(({ nodeId }) => nodeId === host)?.name ?? `node ${host}`,
-    });
+    };
+    const decision = decide(known);
+    const account = this.#host.record && this.#accountant.note(known, decision);
+    if (account !== undefined) this.#host.record?.(account);
     for (const lun of luns) {
       const step = decision.luns.get(lun.scsiId);
       if (step === undefined) continue;

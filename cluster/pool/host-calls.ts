@@ -1,6 +1,7 @@
 /** Calls between the hosts of a pool. xapi runs the program `gfs2-sr-host` on the other host, as its plugin. */
 
 import { PluginError, type SmapiError } from '../../src/smapi/errors.ts';
+import type { LogLine } from '../../src/systemd/log-lines.ts';
 import { messageOf } from '../../src/text/error-message.ts';
 import { type XenApi, XenApiError, XenApiSilent } from '../../src/xen-api.ts';
 import type { ClusterState } from '../status.ts';
@@ -14,6 +15,25 @@ export interface Lack {
   readonly needed: boolean;
   readonly found: string;
   readonly mend: string;
+}
+
+/** A line of the time line. */
+export interface ReportEvent extends LogLine {
+  readonly details?: readonly string[];
+}
+
+/** A host's part of gfs2-sr diagnostics --pool. */
+export interface HostReport {
+  /** The host's clock at the begin and the end of its report, in milliseconds since 1970. */
+  readonly clock: readonly [number, number];
+  /** Versions, mounts and services, as text. */
+  readonly installation: string;
+  readonly cluster: ClusterState;
+  /** Each path of each LUN, with the registrations that it shows. */
+  readonly paths: readonly string[];
+  readonly events: readonly ReportEvent[];
+  /** The parts that could not be read, with the reasons. */
+  readonly missing: readonly string[];
 }
 
 /** The calls and their answers. Arguments hold no secrets, because xapi shows them in the list of processes. */
@@ -43,6 +63,7 @@ export interface HostCalls {
     readonly stack?: StackSetting;
     readonly hasWatchdog?: boolean;
   };
+  readonly report: HostReport;
   /** Returns before xapi has stopped. */
   readonly 'restart-xapi': Record<string, never>;
 }

@@ -1,1 +1,1 @@
-<capability pii="maybe" max_size="262144" max_time="60" mime="text/plain" checked="true"/>
+<capability pii="maybe" max_size="8388608" max_time="180" mime="text/plain" checked="true"/>

@@ -62,6 +62,21 @@ export function followLog(unit: string): () => Promise<string> {
   };
 }
 
+/**
+ * Where a program reads the logs: a command that prints the latest lines, or files. These include the last rotation.
+ *
+ * @throws Error if this host stores no logs.
+ */
+export function logSource(
+  lines: number,
+): { readonly command: readonly [string, ...string[]] } | { readonly files: readonly string[] } {
+  if (hasJournal()) return { command: ['journalctl', '--no-pager', '-o', 'short-iso', '-n', String(lines)] };
+  const daemons = syslogFile();
+  if (daemons === undefined) throw new Error('this host stores no logs');
+  const files = [daemons, '/var/log/kern.log'].flatMap((file) => [below(`${file}.1`), below(file)]);
+  return { files: files.filter((file) => existsSync(file)) };
+}
+
 function hasJournal(): boolean {
   const folders = settingsFolders.map(below);
   const dropIns = folders
@@ -121,11 +136,13 @@ function quote(lines: readonly string[]): string {
   const ofSystemd = lines.filter((line) => line.startsWith('systemd'));
   const chosen = [...lines.filter((line) => !ofSystemd.includes(line)).slice(1 - maxLines), ...ofSystemd]
     .slice(0, maxLines)
-    .map((line) =>
-      line
-        .replaceAll(/(\S*(?:pass|secret)\S*=)\S+/gi, '$1***')
-        .replaceAll(/[\p{Cc}\s]+/gu, ' ')
-        .slice(0, maxLength),
-    );
+    .map((line) => withoutSecrets(line).slice(0, maxLength));
   return chosen.length === 0 ? '' : ` Its log says: ${chosen.map((line) => `"${line}"`).join(', ')}.`;
+}
+
+/** Masks values behind words such as `password`, and removes control characters. */
+export function withoutSecrets(line: string): string {
+  return line
+    .replaceAll(/(\S*(?:pass|secret)\S*(?:=|: | = )|(?:password|secret) )(?:"[^"]*"|'[^']*'|\S+)/gi, '$1***')
+    .replaceAll(/[\p{Cc}\s]+/gu, ' ');
 }

@@ -34,3 +34,18 @@ it('each rule that the simulation can remove has one place in the source', () =>
     expect(source.split(text).length - 1, rule).toBe(1);
   }
 });
+
+it.each([
+  [
+    'a host dies',
+    /host\d fences host\d on the LUN lun1, because it is silent on the network, and for \d+ s on the LUN/,
+  ],
+  [
+    'two racks',
+    /host\d fences host\d on the LUN lun1, because it still writes heartbeats, but the network has separated it/,
+  ],
+])('the recorded decisions say who fences whom and why: %s', async (name, sentence) => {
+  const record = await simulate('--cases', '--hosts', '4', '--decisions', name);
+  expect(record).toMatch(sentence);
+  expect(record).toMatch(/^ +host\d: active, heartbeat \d+ s ago/m);
+});

@@ -46,6 +46,11 @@ export const oldTools: Readonly<Record<string, OldTool>> = {
       '-4 -6 -A -B -C -D -E -H -I -K -L -N -O -P -R -S -T -U -V -Y -Z -a -b -c -d -e -f -g -h -k -l -m -o -p ' +
       '-s -t -v -y -z',
   },
+  journalctl: {
+    source: 'systemd 219, src/journal/journalctl.c',
+    options: '--no-pager -n --lines -o --output',
+    words: 'short-iso',
+  },
   iscsiadm: {
     source: 'open-iscsi 2.0.874, usr/iscsiadm.c',
     options:
@@ -166,7 +171,7 @@ export const optionalTools = [
 /** Programs that the package brings, and those of a host that are newer or dom0's own. */
 export const newTools: ReadonlySet<string> = new Set([
   ...['corosync-cfgtool', 'corosync-cmapctl', 'corosync-cpgtool', 'corosync-quorumtool'],
-  ...['dlm_tool', 'gfs2_grow', 'mkfs.gfs2'],
+  ...['dlm_tool', 'gfs2_grow', 'fsck.gfs2', 'mkfs.gfs2'],
   ...['qemu-storage-daemon', ...optionalTools],
 ]);
 

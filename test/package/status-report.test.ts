@@ -31,6 +31,7 @@ it('is made by commands that run and print, in the space that they are given', a
   );
   expect(Object.fromEntries(printed)).toEqual({
     'gfs2-sr-diagnostics': expect.stringMatching(/^== versions ==\ngfs2-iscsi-sr \d/),
+    'gfs2-sr-pool': expect.stringMatching(/^==== time line ====$/m),
     'gfs2-sr': expect.stringMatching(/^No SR is attached on this host/m),
     'gfs2-sr-preflight': expect.stringMatching(/gfs2-iscsi-sr \d/),
   });

@@ -1,6 +1,8 @@
 import { messageOf } from '../../src/text/error-message.ts';
 import { sections } from './sections.ts';
 
+type Title = keyof typeof sections;
+
 /** How long one section may take, in ms. */
 const sectionTimeout = 5_000;
 
@@ -10,10 +12,19 @@ const sectionTimeout = 5_000;
  *
  * Each section has its own deadline, and says so where it has nothing; none fails the others.
  */
-export async function describeInstallation(): Promise<string> {
+export function describeInstallation(): Promise<string> {
+  return describe(Object.keys(sections) as Title[]);
+}
+
+/** The same without the sections that read SRs, or that are long. */
+export function describeHost(): Promise<string> {
+  return describe(['versions', 'host', 'network interfaces', 'gfs2 mounts', 'iscsi', 'services']);
+}
+
+async function describe(titles: readonly Title[]): Promise<string> {
   const texts = await Promise.all(
-    Object.entries(sections).map(async ([title, section]) => {
-      const lines = await withDeadline(section).catch((error: unknown) => [
+    titles.map(async (title) => {
+      const lines = await withDeadline(sections[title]).catch((error: unknown) => [
         `not available: ${messageOf(error)}`,
       ]);
       return [`== ${title} ==`, ...lines].join('\n');

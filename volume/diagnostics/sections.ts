@@ -18,7 +18,7 @@ import { inspectSr } from '../health/inspect.ts';
 type Section = () => Promise<readonly string[]> | readonly string[];
 
 /** All sections by their titles, in the order in which they are printed. */
-export const sections: Readonly<Record<string, Section>> = {
+export const sections = {
   versions,
   tools,
   'brought from Debian': carried,
@@ -33,7 +33,7 @@ export const sections: Readonly<Record<string, Section>> = {
   'storage network': reachability,
   services,
   logs: () => [`in ${logPlace()}`],
-};
+} as const satisfies Readonly<Record<string, Section>>;
 
 /** Tools that this product or an admin of it uses. */
 const usedTools = [
@@ -60,6 +60,7 @@ const usedModules = ['gfs2', 'dlm', 'iscsi_tcp', 'dm_multipath', 'loop', 'nbd', 
 const usedUnits = [
   'corosync.service',
   'dlm.service',
+  'gfs2-sr-pool.service',
   'iscsid.service',
   'multipathd.service',
   'xapi-clusterd.service',
@@ -200,7 +201,7 @@ async function reachability(): Promise<readonly string[]> {
   });
   const portals = new Map([...configured, ...connected].map((portal) => [formatPortal(portal), portal]));
   const lines = await Promise.all(
-    [...portals].map(async ([text, portal]) => `${text}: ${await tryConnection(portal)}`),
+    [...portals.values()].map(async (portal, index) => `portal ${index + 1}: ${await tryConnection(portal)}`),
   );
   return lines.length === 0 ? ['no portal is in use'] : lines;
 }

@@ -31,6 +31,8 @@ export function kernelOf(pool: Pool, host: SimulatedHost, process: Process): Hos
     times: timesOf(token),
     hasPowerFencing: false,
     storageTimeout,
+    record:
+      pool.onDecision && (({ began, facts }) => pool.onDecision?.(id, [...began, ...facts].join('\n    '))),
     outlivesGap: () => host.outlivesGap,
     guarded: {
       read: () => new Map(guarded),

@@ -2,7 +2,7 @@
  * `node main.ts [--seed N] [--pools N] [--seconds N] [--without RULE] [--commands]` simulates pools with random faults (test/README.md). Each pool has a
  * seed of its own. For the first 5 pools that fail, it prints the fewest faults that cause the failure. `--seed N --pools 1` repeats a pool.
  * `--without` removes one of the rules in rules.ts, and stops at the first failure.
- * `--commands` adds each change of a registration or reservation to the story of a failure.
+ * `--decisions` prints the decisions that the monitors record. `--commands` adds each change of a registration or reservation to the story of a failure.
  *
  * `node main.ts --cases [--hosts N,N] [--released] [WORDS]` runs the cases of cases.ts and rare-cases.ts whose names have those words, with and without high
  * availability. `--released` runs them with the monitor of an earlier release.
@@ -22,6 +22,7 @@ const { values, positionals } = parseArgs({
     seconds: { type: 'string', default: 'Infinity' },
     without: { type: 'string' },
     commands: { type: 'boolean', default: false },
+    decisions: { type: 'boolean', default: false },
     cases: { type: 'boolean', default: false },
     hosts: { type: 'string', default: '2,3,4,5,16' },
     released: { type: 'boolean', default: false },
@@ -52,6 +53,9 @@ function makePool(seed: number, shape?: Shape): void {
   clock.clear();
   const random = new Random(seed);
   pool = new Pool(clock, random, shape ?? chooseShape(random));
+  if (values.decisions)
+    pool.onDecision = (host, text) =>
+      void process.stdout.write(`${(clock.now / 1000).toFixed(1)} host${host}: ${text}\n`);
   if (values.commands) for (const { lun } of pool.luns) lun.onChange = (text) => pool.tell(`    ${text}`);
 }
 

@@ -52,6 +52,8 @@ export class Pool {
   /** The failures of this pool. */
   readonly faults: string[] = [];
   readonly story: string[] = [];
+  /** Receives the decisions that monitors record. */
+  onDecision: ((host: number, sentence: string) => void) | undefined;
   #rings = 0;
   readonly #dlms = new WeakMap<Node, Dlm>();
 

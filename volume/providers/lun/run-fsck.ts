@@ -12,7 +12,7 @@ const timeout = 14 * 24 * 3_600_000;
 const results: Readonly<Record<number, FsckResult>> = { 0: 'clean', 1: 'repaired', 4: 'damaged' };
 
 /** The kernel must end this program first if memory runs out, and not xapi or a disk. */
-const script = 'echo 1000 >/proc/self/oom_score_adj; exec fsck.gfs2 "$@" 2>&1';
+const script = 'echo 1000 >/proc/self/oom_score_adj; exec "$0" "$@" 2>&1';
 
 /**
  * Refuses a check that would take the memory of dom0. fsck.gfs2 keeps 5 bits for each block.
@@ -41,7 +41,7 @@ export async function runFsck(
   const { run } = await loadCommands();
   let rest = '';
   try {
-    const { exitCode } = await run('sh', ['-c', script, 'sh', repairs ? '-y' : '-n', device], {
+    const { exitCode } = await run('sh', ['-c', script, 'fsck.gfs2', repairs ? '-y' : '-n', device], {
       ...{ timeout, signal, diesWithUs: true, keepOutput: false },
       expect: Object.keys(results).map(Number),
       environment: preload('keep_label.so'),
