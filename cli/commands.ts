@@ -5,6 +5,8 @@
 import type { NamedCommand } from './command/find.ts';
 import type { Command } from './command/index.ts';
 
+const json = { '--json': 'Print one line of JSON, for programs.' };
+
 /** `gfs2-sr` without a command. */
 export const overview: NamedCommand = [
   '',
@@ -25,6 +27,7 @@ export const commands: Readonly<Record<string, Command>> = {
   'cluster create': {
     usage: '[--name HOST] [ADDRESS...]',
     summary: 'Start a cluster with this host, and print the command by which another host joins',
+    options: { '--name': 'The name of this host in the cluster. The default is its host name.' },
     details: [
       'ADDRESS is the address of this host for the other hosts. Give one for each network. The default is the address in the network of the default route.',
       'In a pool of xapi, run gfs2-sr pool enable instead.',
@@ -39,11 +42,13 @@ export const commands: Readonly<Record<string, Command>> = {
   'cluster join': {
     usage: '[--name HOST] ADDRESS < INVITATION',
     summary: 'Join the cluster of the host that made the invitation. SRs there stay in use.',
+    options: { '--name': 'The name of this host in the cluster. The default is its host name.' },
     run: async (args, terminal) => (await import('./cluster/join.ts')).join(args, terminal),
   },
   'cluster leave': {
     usage: '[--yes]',
     summary: 'Leave the cluster, unless an SR is mounted. The last host needs --yes.',
+    options: { '--yes': 'Leave also as the last host, which ends the cluster.' },
     run: async (args, terminal) => (await import('./cluster/leave.ts')).leave(args, terminal),
   },
   'cluster remove': {
@@ -60,6 +65,7 @@ export const commands: Readonly<Record<string, Command>> = {
   'cluster unblock': {
     usage: '[--yes]',
     summary: 'Name the hosts for which the cluster waits. With --yes, continue without them.',
+    options: { '--yes': 'Continue without the named hosts. Make sure first that they are off.' },
     run: async (args, terminal) => (await import('./cluster/unblock.ts')).unblock(args, terminal),
   },
   'cluster set-up': {
@@ -80,6 +86,7 @@ export const commands: Readonly<Record<string, Command>> = {
   'cluster status': {
     usage: '[--json]',
     summary: 'Show the cluster as this host sees it, and whether an SR can be attached',
+    options: json,
     run: async (args, terminal) => (await import('./cluster/status.ts')).status(args, terminal),
   },
   'pool enable': {
@@ -100,11 +107,13 @@ export const commands: Readonly<Record<string, Command>> = {
   'pool status': {
     usage: '[--json]',
     summary: 'Show the state of the cluster on each host of the pool, with its problems',
+    options: json,
     run: async (args, terminal) => (await import('./pool/status.ts')).status(args, terminal),
   },
   top: {
     usage: '[SR] [--once] [--json]',
     summary: 'Show reads and writes of attached SRs and their running disks, the busiest first',
+    options: { '--once': 'Measure once, and end.', ...json },
     details: [
       'It measures every 2 s until you press q or Ctrl-C. With --once, or without a terminal, it measures once, for 2 s.',
       'LATENCY is the time of a request, and QUEUE the number of requests under way. Unknown values are shown as "?".',
@@ -115,10 +124,16 @@ export const commands: Readonly<Record<string, Command>> = {
     usage:
       '[PORTAL [TARGET [LUN]]] [--chapuser NAME [--incoming-chapuser NAME]] [--initiator NAME] [--json] [< SECRETS]',
     summary: 'Show the targets, LUNs and SRs of an iSCSI array, and the command that makes an SR on a LUN',
+    options: {
+      '--chapuser': 'Log in with this CHAP name.',
+      '--incoming-chapuser': 'Require the target to prove this CHAP name.',
+      '--initiator': 'Ask under this iSCSI name. The default is the name of this machine.',
+      ...json,
+    },
     details: [
       "It runs on any Linux machine, and changes nothing. It continues by itself if there is only one target or one free LUN. Separate several portals by commas. Without PORTAL, it uses the portals of this machine's iSCSI sessions. LUN is a number or a SCSI id.",
       'It asks for CHAP secrets on the terminal, or reads them as lines from standard input: first the secret of --chapuser, then that of --incoming-chapuser, by which the target proves itself.',
-      'Arrays show LUNs to the iSCSI names that they know. The default is the name of this machine. --initiator gives the name of another host.',
+      'Arrays show LUNs to the iSCSI names that they know.',
     ],
     run: async (args, terminal) => (await import('./probe/index.ts')).probe(args, terminal),
   },
@@ -126,11 +141,16 @@ export const commands: Readonly<Record<string, Command>> = {
     usage: '[--json]',
     summary:
       'Check if this host can use a shared SR. List missing requirements and how to fix them. Changes nothing.',
+    options: json,
     run: async (args, terminal) => (await import('./preflight/index.ts')).preflight(args, terminal),
   },
   diagnostics: {
     usage: '[--pool]',
     summary: 'Print data for a bug report, without secrets. With --pool, explain fences.',
+    options: {
+      '--pool':
+        'Collect quorum, paths, registrations, decisions and logs of all hosts in one time line. This has names and addresses.',
+    },
     run: async (args, terminal) => (await import('./diagnostics/index.ts')).diagnostics(args, terminal),
   },
   alert: {
@@ -142,16 +162,23 @@ export const commands: Readonly<Record<string, Command>> = {
   'gc run': {
     usage: '(SR | --all) [--rate MIB_A_SECOND]',
     summary: 'Collect the garbage of an attached SR, or of all: merge images that no volume needs',
+    options: {
+      '--all': 'Work on all SRs that are attached on this host.',
+      '--rate':
+        'Write at most so many MiB a second. The default is collection_rate of the settings file, or no limit.',
+    },
     run: async (args, terminal) => (await import('./gc/run.ts')).run(args, terminal),
   },
   'gc status': {
     usage: '[--json]',
     summary: "Show the images to merge in attached SRs, and the progress of this host's tasks",
+    options: json,
     run: async (args, terminal) => (await import('./gc/status.ts')).status(args, terminal),
   },
   'sr status': {
     usage: '[SR] [--json]',
     summary: 'Show free space, running disks and problems of attached SRs',
+    options: json,
     run: async (args, terminal) => (await import('./sr/status.ts')).status(args, terminal),
   },
   'sr grow': {
@@ -171,6 +198,10 @@ export const commands: Readonly<Record<string, Command>> = {
   'sr trim': {
     usage: '(SR | --all) [--rate MIB_A_SECOND]',
     summary: 'Give the free space of an attached SR, or of all, back to a thin array',
+    options: {
+      '--all': 'Work on all attached SRs that no host has trimmed in the last five days.',
+      '--rate': 'Discard at most so many MiB a second.',
+    },
     details: ['It gives way to the disks of this host, so it can take hours. A timer runs it once a week.'],
     run: async (args, terminal) => (await import('./sr/trim.ts')).trim(args, terminal),
   },
@@ -178,6 +209,7 @@ export const commands: Readonly<Record<string, Command>> = {
     usage: '(FOLDER | VOLUME_GROUP) --to SR [--yes|--json]',
     summary:
       'Show the disks of another SR or hypervisor (vhd, qcow2, raw, vmdk, vhdx). With --yes, copy them with their snapshots into an attached SR.',
+    options: { '--to': 'The SR that gets the disks.', '--yes': 'Copy the disks that are ready.', ...json },
     details: [
       'FOLDER is that of a file SR (ext, NFS), or has disks of VMware or Hyper-V. VOLUME_GROUP is that of an SR on LVM, such as VG_XenStorage-UUID. Their VMs must be shut down, and the SR unplugged. Nothing is changed there.',
       'When it was stopped, the same command goes on: what is there already is not copied again.',
@@ -187,16 +219,27 @@ export const commands: Readonly<Record<string, Command>> = {
   'sr check': {
     usage: 'SR [--json]',
     summary: 'Check the catalog and the images of an attached SR. Changes nothing.',
+    options: json,
     run: async (args, terminal) => (await import('./sr/check.ts')).check(args, terminal),
   },
   'sr repair': {
     usage: 'SR [--dry-run|--yes] [--remove-lost]',
     summary: 'List the repairs of an attached SR. With --yes, make them.',
+    options: {
+      '--dry-run': 'Only list the repairs. That is the default.',
+      '--yes': 'Make the repairs, and check again.',
+      '--remove-lost': 'Also remove the volumes whose images are missing.',
+    },
     run: async (args, terminal) => (await import('./sr/repair.ts')).repair(args, terminal),
   },
   'sr fsck': {
     usage: '(SR | KEY=VALUE...) [--yes|--block|--unblock] [< SECRETS]',
     summary: 'Check the gfs2 of an SR that no host has attached. With --yes, repair it.',
+    options: {
+      '--yes': 'Repair the filesystem, unblock the SR, and run gfs2-sr sr check.',
+      '--block': 'Keep all hosts from attaching the SR, also after a reboot.',
+      '--unblock': 'Let hosts attach the SR again, without a repair.',
+    },
     details: [
       'Use it if gfs2 withdraws again after a reset of the host. Never run fsck.gfs2 yourself, because it erases the label of the SR.',
       'xapi knows the device-config of SR. Without xapi, give it as for gfs2-sr sr adopt.',
@@ -207,12 +250,17 @@ export const commands: Readonly<Record<string, Command>> = {
     usage: 'SR [--dry-run|--yes]',
     summary:
       'Show if an attached SR can get a newer format. With --yes, upgrade it, after all hosts have this version.',
+    options: {
+      '--dry-run': 'Only show if the SR can be upgraded. That is the default.',
+      '--yes': 'Upgrade it. Earlier versions cannot use it afterwards.',
+    },
     run: async (args, terminal) => (await import('./sr/upgrade.ts')).upgrade(args, terminal),
   },
   'sr adopt': {
     usage: '[--yes] KEY=VALUE... [< SECRETS]',
     summary:
       'Show to which cluster the SR on a LUN belongs. With --yes, take it over, if that cluster is gone or the LUN is a copy.',
+    options: { '--yes': 'Take the SR over. Make sure first that the hosts of the other cluster are off.' },
     details: [
       'KEY=VALUE is the device-config, as for xe sr-create: ips, iqns, ScsiId. With chapuser, give the line chappassword=SECRET on standard input.',
     ],
@@ -226,6 +274,7 @@ export const commands: Readonly<Record<string, Command>> = {
   'volume ls': {
     usage: '[SR] [--json]',
     summary: 'List the volumes of attached SRs, with their space',
+    options: json,
     details: [
       'SIZE is the size that a guest sees. OWN SPACE is the space of this volume alone, without data that it shares. HERE shows if its disk runs on this host.',
     ],
@@ -235,6 +284,7 @@ export const commands: Readonly<Record<string, Command>> = {
     usage: '[SR] [--json]',
     summary:
       'Show volumes as a tree with their snapshots and clones, and the images that garbage collection will merge',
+    options: json,
     details: [
       'A snapshot is below its disk, and a clone below its snapshot. Disks that share data of a destroyed volume are below a base.',
     ],

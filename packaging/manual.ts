@@ -25,8 +25,13 @@ export function formManual(
     ),
     '.SH COMMANDS',
     ...Object.entries(commands).flatMap((named) => {
-      const [, { summary, details = [] }] = named;
-      return ['.TP', `.B ${groff(usageOf(named))}`, ...indented(`${summary}.`, ...details)];
+      const [, { summary, details = [], options = {} }] = named;
+      const effects = Object.entries(options).map(([name, effect]) => `${name}: ${effect}`);
+      return [
+        '.TP',
+        `.B ${groff(usageOf(named))}`,
+        ...indented(`${summary.replace(/\.$/, '')}.`, ...details, ...effects),
+      ];
     }),
     '.SH OPTIONS',
     ...Object.entries(general).flatMap(([name, summary]) => [

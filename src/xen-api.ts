@@ -127,9 +127,16 @@ function post(signal: AbortSignal, body: string): Promise<string> {
       });
     });
     sent.on('error', (error) =>
-      reject(signal.aborted ? new XenApiSilent('xapi has not answered in time') : error),
+      reject(signal.aborted ? new XenApiSilent('xapi has not answered in time') : explain(error)),
     );
     sent.setHeader('Content-Length', Buffer.byteLength(body));
     sent.end(body);
   });
+}
+
+/** Keeps the code of the error. */
+function explain(error: NodeJS.ErrnoException): Error {
+  if (error.code === 'ENOENT' || error.code === 'ECONNREFUSED')
+    error.message = `xapi is not running on this host (${error.code}). Start it, or use gfs2-sr cluster status`;
+  return error;
 }

@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import { hostPaths } from '../../src/host-paths.ts';
 import { hostUuid } from '../../src/host-uuid.ts';
 import { withXenApi, type XenApi } from '../../src/xen-api.ts';
-import { readFlags } from '../command/index.ts';
+import { readFlags } from '../command/options.ts';
 import { inspectHost } from '../overview/inspect-host.ts';
 import { describeProblems } from '../problems/describe.ts';
 import type { Problem } from '../problems/index.ts';

@@ -2,7 +2,7 @@ import { askCorosync } from '../../cluster/corosync.ts';
 import { askMonitor } from '../../cluster/guard/requests.ts';
 import { readRecord } from '../../cluster/members/record.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
-import { readFlags } from '../command/index.ts';
+import { readFlags } from '../command/options.ts';
 import type { Terminal } from '../text/terminal.ts';
 
 /** Milliseconds for the monitor to answer. */

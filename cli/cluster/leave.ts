@@ -2,17 +2,17 @@ import { forgetCluster, requireOwnFiles, requireUnused, stopCluster } from '../.
 import { askMonitor } from '../../cluster/guard/requests.ts';
 import { readRecord } from '../../cluster/members/record.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
-import { readFlags } from '../command/index.ts';
+import { readFlags } from '../command/options.ts';
 import type { Terminal } from '../text/terminal.ts';
 import { changeTimeout } from './remove.ts';
 
 /** `gfs2-sr cluster leave` */
 export async function leave(args: readonly string[], { print, note }: Terminal): Promise<void> {
-  const flags = readFlags(args, ['--yes']);
+  const flags = readFlags(args, ['yes']);
   requireOwnFiles();
   requireUnused();
   const record = readRecord();
-  if (record?.nodes.length === 1 && !flags.has('--yes')) {
+  if (record?.nodes.length === 1 && !flags.has('yes')) {
     throw new PluginError(
       'LastHost',
       `This is the only host of ${record.name}, and no other cluster can attach the SRs that were made in it. With --yes, it leaves all the same.`,

@@ -1,5 +1,6 @@
 import { parseClusterConfiguration } from '../../cluster/configuration.ts';
-import { readFlags, UsageError } from '../command/index.ts';
+import { UsageError } from '../command/index.ts';
+import { readFlags } from '../command/options.ts';
 import type { Terminal } from '../text/terminal.ts';
 
 /** `gfs2-sr cluster set-up` */

@@ -1,4 +1,4 @@
-import { readFlags } from '../command/index.ts';
+import { readFlags } from '../command/options.ts';
 import type { Terminal } from '../text/terminal.ts';
 
 /** `gfs2-sr cluster start` */

@@ -5,7 +5,7 @@ import {
   type DaemonState,
   type LockspaceState,
 } from '../../cluster/status.ts';
-import { readFlags } from '../command/index.ts';
+import { readFlags } from '../command/options.ts';
 import { linesFor } from '../text/sentences.ts';
 import { type Column, formatTable } from '../text/table.ts';
 import type { Terminal } from '../text/terminal.ts';
@@ -14,9 +14,9 @@ type Member = NonNullable<ClusterState['members']>[number];
 
 /** `gfs2-sr cluster status` */
 export async function status(args: readonly string[], terminal: Terminal): Promise<void> {
-  const flags = readFlags(args, ['--json']);
+  const flags = readFlags(args, ['json']);
   const state = await clusterState();
-  if (flags.has('--json')) terminal.print(JSON.stringify(state));
+  if (flags.has('json')) terminal.print(JSON.stringify(state));
   else for (const line of describeCluster(state, terminal)) terminal.print(line);
 }
 

@@ -2,7 +2,7 @@ import { askCorosync } from '../../cluster/corosync.ts';
 import { askMonitor } from '../../cluster/guard/requests.ts';
 import { askHaStatus } from '../../cluster/ha-status.ts';
 import { findBlocked, unblockCluster } from '../../cluster/unblock.ts';
-import { readFlags } from '../command/index.ts';
+import { readFlags } from '../command/options.ts';
 import type { Terminal } from '../text/terminal.ts';
 
 /** Milliseconds for the monitor to answer. */
@@ -10,11 +10,11 @@ const timeout = 40_000;
 
 /** `gfs2-sr cluster unblock` */
 export async function unblock(args: readonly string[], { print }: Terminal): Promise<void> {
-  const flags = readFlags(args, ['--yes']);
+  const flags = readFlags(args, ['yes']);
   const blocked = await findBlocked();
-  if (blocked === undefined) return await unblockHa(flags.has('--yes'), print);
+  if (blocked === undefined) return await unblockHa(flags.has('yes'), print);
   const { online, missing } = blocked;
-  if (!flags.has('--yes')) {
+  if (!flags.has('yes')) {
     print(`${online.join(', ')} would continue without ${missing.join(', ')}.`);
     print(
       'Make sure that these hosts are off. They are fenced first, so a host that still runs is reset, with its VMs.',

@@ -15,23 +15,37 @@ export function usageOf([name, { usage }]: NamedCommand): string {
 /** The help of one command. */
 export function describeCommand(
   named: NamedCommand,
-  { width = usualWidth }: Pick<Terminal, 'width'>,
+  { width = usualWidth, paint }: Pick<Terminal, 'width' | 'paint'>,
 ): readonly string[] {
-  const [, { summary, details = [] }] = named;
+  const [, { summary, details = [], options = {} }] = named;
   return [
     usageOf(named),
     ...[`${summary.replace(/\.$/, '')}.`, ...details].flatMap((text) => ['', ...wrap(text, width)]),
+    ...(Object.keys(options).length === 0
+      ? []
+      : ['', ...describeTerms(Object.entries(options), { width, paint })]),
   ];
 }
 
 /** A list of commands with their summaries. */
 export function describeCommands(
   commands: readonly NamedCommand[],
+  terminal: Pick<Terminal, 'width' | 'paint'>,
+): readonly string[] {
+  return describeTerms(
+    commands.map(([name, { summary }]) => [name, summary]),
+    terminal,
+  );
+}
+
+/** Names in one column, and their texts in a second one. */
+function describeTerms(
+  terms: readonly (readonly [name: string, text: string])[],
   { width = usualWidth, paint }: Pick<Terminal, 'width' | 'paint'>,
 ): readonly string[] {
-  const longest = Math.max(...commands.map(([name]) => name.length));
-  return commands.flatMap(([name, { summary }]) =>
-    wrap(summary, width - longest - 4).map((line, index) =>
+  const longest = Math.max(...terms.map(([name]) => name.length));
+  return terms.flatMap(([name, text]) =>
+    wrap(text, width - longest - 4).map((line, index) =>
       index === 0
         ? `  ${paint(name, 'title')}${' '.repeat(longest - name.length)}  ${line}`
         : `${' '.repeat(longest + 4)}${line}`,
@@ -45,9 +59,6 @@ export function describeAll(
   general: Readonly<Record<string, string>>,
   terminal: Pick<Terminal, 'width' | 'paint'>,
 ): readonly string[] {
-  const options = Object.entries(general).map(([name, summary]): NamedCommand => {
-    return [name, { usage: '', summary, run: async () => {} }];
-  });
   return [
     'gfs2-sr [COMMAND] [ARGUMENT...]',
     '',
@@ -55,7 +66,7 @@ export function describeAll(
     '',
     ...describeCommands(Object.entries(commands), terminal),
     '',
-    ...describeCommands(options, terminal),
+    ...describeTerms(Object.entries(general), terminal),
     '',
     'gfs2-sr help COMMAND says more on one of them, and man gfs2-sr on all.',
   ];

@@ -7,6 +7,8 @@ export interface Command {
   readonly usage: string;
   /** One line for the list of commands. */
   readonly summary: string;
+  /** The effect of each option in `usage`. */
+  readonly options?: Readonly<Record<`--${string}`, string>>;
   /** More paragraphs for its help and for the manual. */
   readonly details?: readonly string[];
   /**
@@ -20,17 +22,4 @@ export interface Command {
 /** An invalid command line. */
 export class UsageError extends Error {
   override readonly name: string = 'UsageError';
-}
-
-/**
- * Reads the flags of a command that has no other arguments.
- *
- * @param known the flags' names, such as `--json`.
- * @throws UsageError
- */
-export function readFlags<F extends string>(args: readonly string[], known: readonly F[]): ReadonlySet<F> {
-  const isKnown = (word: string): word is F => known.some((flag) => flag === word);
-  const unknown = args.find((word) => !isKnown(word));
-  if (unknown !== undefined) throw new UsageError(`"${unknown}" means nothing here`);
-  return new Set(args.filter(isKnown));
 }

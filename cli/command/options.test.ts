@@ -16,10 +16,11 @@ test.each(['SR --name host1 --json', '--json --name=host1 SR', '--name other --n
 );
 
 test.each([
-  ['--nme host1', "Unknown option '--nme'"],
-  ['SR --name', "Option '--name <value>' argument missing"],
-  ['--rate -1', /^Option '--rate' argument is ambiguous$/],
-  ['--json=yes', "Option '--json' does not take an argument"],
+  ['--nme=secret', /^"--nme" means nothing here$/],
+  ['-json', '"-json" means nothing here'],
+  ['SR --name', '--name needs a value'],
+  ['--rate -1', '--rate needs a value'],
+  ['--json=yes', '--json takes no value'],
 ])('refuses %s', (line, message) => {
   expect(() => read(line)).toThrow(message);
 });

@@ -23,30 +23,41 @@ export function readOptions<Name extends string, Flag extends string = never>(
   names: readonly Name[],
   flags: readonly Flag[] = [],
 ): Options<Name, Flag> {
-  const options = Object.fromEntries([
-    ...names.map((name) => [name, { type: 'string' }] as const),
-    ...flags.map((flag) => [flag, { type: 'boolean' }] as const),
-  ]);
-  const { values, positionals } = parse(args, options);
-  const given = names.flatMap((name) => {
-    const value = values[name];
-    return typeof value === 'string' ? [[name, value] as const] : [];
-  });
-  return {
-    values: Object.fromEntries(given) as Partial<Record<Name, string>>,
-    flags: new Set(flags.filter((flag) => values[flag] === true)),
-    words: positionals,
-  };
+  const options = Object.fromEntries(names.map((name) => [name, { type: 'string' }] as const));
+  const { tokens, positionals } = parseArgs({ args: [...args], options, strict: false, tokens: true });
+  const [values, given]: [Partial<Record<Name, string>>, Set<Flag>] = [{}, new Set()];
+  for (const token of tokens) {
+    if (token.kind !== 'option') continue;
+    const { rawName, value, inlineValue, index } = token;
+    const [name, flag] = [
+      names.find((each) => `--${each}` === rawName),
+      flags.find((each) => `--${each}` === rawName),
+    ];
+    if (name !== undefined) {
+      if (value === undefined || (!inlineValue && /^-./.test(value)))
+        throw new UsageError(`${rawName} needs a value`);
+      values[name] = value;
+    } else if (flag === undefined) throw unknown(args[index]?.split('=')[0] ?? rawName);
+    else if (value !== undefined) throw new UsageError(`${rawName} takes no value`);
+    else given.add(flag);
+  }
+  return { values, flags: given, words: positionals };
 }
 
-function parse(
+/**
+ * The same for a command that has only flags.
+ *
+ * @throws UsageError
+ */
+export function readFlags<Flag extends string>(
   args: readonly string[],
-  options: Readonly<Record<string, { readonly type: 'string' | 'boolean' }>>,
-) {
-  try {
-    return parseArgs({ args: [...args], options, allowPositionals: true });
-  } catch (error) {
-    // Without its advice about words that begin with a dash.
-    throw new UsageError((error as Error).message.split(/\.\s/, 1)[0]);
-  }
+  known: readonly Flag[],
+): ReadonlySet<Flag> {
+  const { flags, words } = readOptions(args, [], known);
+  if (words[0] !== undefined) throw unknown(words[0]);
+  return flags;
+}
+
+function unknown(word: string): UsageError {
+  return new UsageError(`"${word}" means nothing here`);
 }

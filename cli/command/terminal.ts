@@ -3,6 +3,7 @@ import { formatJson } from '../../src/smapi/json.ts';
 import { escapeUnsafe, printable } from '../text/characters.ts';
 import type { Style, Terminal } from '../text/terminal.ts';
 import { readInput } from './input.ts';
+import { clearProgress, showProgress } from './progress-line.ts';
 import { openScreen } from './screen.ts';
 import { secretReader } from './secret.ts';
 
@@ -20,7 +21,10 @@ export function openTerminal(): Terminal {
     const parts = isColoured ? line.split(code) : [line];
     return parts.map((part) => (isColoured && code.test(part) ? part : printable(part))).join('');
   };
-  const write = (stream: NodeJS.WriteStream, line: string): void => void stream.write(`${format(line)}\n`);
+  const write = (stream: NodeJS.WriteStream, line: string): void => {
+    clearProgress();
+    stream.write(`${format(line)}\n`);
+  };
   return {
     print: (line) => write(process.stdout, line),
     printJson: (value) => void process.stdout.write(`${escapeUnsafe(formatJson(value))}\n`),
@@ -29,6 +33,7 @@ export function openTerminal(): Terminal {
     paint: (part, style) =>
       isColoured && part !== '' ? `${escapeCharacter}[${codes[style]}m${part}${escapeCharacter}[0m` : part,
     openScreen: isTTY && process.stdin.isTTY ? () => openScreen(format) : undefined,
+    showProgress,
     readSecret: secretReader(),
     readInput,
   };

@@ -35,7 +35,7 @@ const taskColumns: readonly Column<PendingTask>[] = [
 
 /** `gfs2-sr gc status` */
 export async function status(args: readonly string[], terminal: Terminal): Promise<void> {
-  const { srs, flags } = readSrsArguments(args, ['--json']);
+  const { srs, flags } = readSrsArguments(args, ['json']);
   const { print, printJson } = terminal;
   const answers = await ask(['garbage'], srs);
   const rows = srs.map(({ uuid, name }, index) => ({
@@ -44,7 +44,7 @@ export async function status(args: readonly string[], terminal: Terminal): Promi
     ...(answers[index] as Answers<'garbage'>),
   }));
   const tasks = listPendingTasks().filter(({ sr }) => srs.some(({ uuid }) => uuid === sr));
-  if (flags.has('--json')) {
+  if (flags.has('json')) {
     printJson({
       srs: rows.map(({ uuid, name, garbage }) => ({
         uuid,

@@ -1,6 +1,6 @@
 import type { Json } from '../../src/smapi/json.ts';
 import { listPendingTasks } from '../../volume/gc/status.ts';
-import { readFlags } from '../command/index.ts';
+import { readFlags } from '../command/options.ts';
 import type { Timer } from '../gc/timer.ts';
 import { describeProblems } from '../problems/describe.ts';
 import { srColumns, srToJson } from '../sr/describe.ts';
@@ -15,10 +15,10 @@ const timeout = 5_000;
 
 /** `gfs2-sr`: an overview of this host. */
 export async function show(args: readonly string[], terminal: Terminal): Promise<void> {
-  const flags = readFlags(args, ['--json']);
+  const flags = readFlags(args, ['json']);
   const { srs, states, cluster, timer, problems } = await inspectHost(timeout);
   const { print, printJson, paint } = terminal;
-  if (flags.has('--json')) {
+  if (flags.has('json')) {
     printJson({
       cluster: cluster as Json,
       srs: states.map(srToJson),

@@ -1,7 +1,7 @@
 import { takeDownCluster } from '../../cluster/pool/bring-up.ts';
 import { loadStack } from '../../cluster/pool/load-stack.ts';
 import { withXenApi } from '../../src/xen-api.ts';
-import { readFlags } from '../command/index.ts';
+import { readFlags } from '../command/options.ts';
 import type { Terminal } from '../text/terminal.ts';
 import { poolTimeout } from './enable.ts';
 

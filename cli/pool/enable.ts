@@ -1,7 +1,7 @@
 import { bringUpCluster } from '../../cluster/pool/bring-up.ts';
 import { loadStack } from '../../cluster/pool/load-stack.ts';
 import { withXenApi } from '../../src/xen-api.ts';
-import { readFlags } from '../command/index.ts';
+import { readFlags } from '../command/options.ts';
 import type { Terminal } from '../text/terminal.ts';
 
 /** Milliseconds. If a host's xapi does not answer, each step on that host takes two and a half minutes. */

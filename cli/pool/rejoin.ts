@@ -6,7 +6,7 @@ import { removeFile } from '../../src/atomic-file.ts';
 import { hostPaths } from '../../src/host-paths.ts';
 import { isCoordinator } from '../../src/pool-role.ts';
 import { withXenApi } from '../../src/xen-api.ts';
-import { readFlags } from '../command/index.ts';
+import { readFlags } from '../command/options.ts';
 import type { Terminal } from '../text/terminal.ts';
 import { poolTimeout } from './enable.ts';
 

@@ -1,7 +1,7 @@
 import type { HaStatus } from '../../cluster/pool/ha-status.ts';
 import { type HostStatus, poolStatus } from '../../cluster/pool/status.ts';
 import { withXenApi } from '../../src/xen-api.ts';
-import { readFlags } from '../command/index.ts';
+import { readFlags } from '../command/options.ts';
 import { linesFor } from '../text/sentences.ts';
 import { type Column, formatTable } from '../text/table.ts';
 import type { Terminal } from '../text/terminal.ts';
@@ -9,9 +9,9 @@ import { poolTimeout } from './enable.ts';
 
 /** `gfs2-sr pool status` */
 export async function status(args: readonly string[], terminal: Terminal): Promise<void> {
-  const flags = readFlags(args, ['--json']);
+  const flags = readFlags(args, ['json']);
   const { isEnabled, problem: ofAll, hosts, ha } = await withXenApi(poolTimeout, poolStatus);
-  if (flags.has('--json')) {
+  if (flags.has('json')) {
     terminal.print(JSON.stringify({ enabled: isEnabled, problem: ofAll, hosts, ha }));
     return;
   }

@@ -1,4 +1,4 @@
-import { readFlags } from '../command/index.ts';
+import { readFlags } from '../command/options.ts';
 import type { Terminal } from '../text/terminal.ts';
 import { type Finding, runChecks } from './findings.ts';
 import { firewallChecks } from './firewall.ts';
@@ -12,10 +12,10 @@ import { storageChecks } from './storage.ts';
 /** `gfs2-sr preflight`: checks whether this host can use shared SRs. Changes nothing. */
 export async function preflight(args: readonly string[], terminal: Terminal): Promise<void> {
   const { print, printJson } = terminal;
-  const flags = readFlags(args, ['--json']);
+  const flags = readFlags(args, ['json']);
   const findings = await checkHost();
   const failed = findings.filter(({ state }) => state === 'failed').length;
-  if (flags.has('--json'))
+  if (flags.has('json'))
     printJson({ ready: failed === 0, findings: findings.map((finding) => ({ ...finding })) });
   else for (const line of table(findings, terminal)) print(line);
   if (failed > 0) {
@@ -23,7 +23,7 @@ export async function preflight(args: readonly string[], terminal: Terminal): Pr
       `this host cannot use a shared SR until you fix ${failed === 1 ? 'the failed check' : `the ${failed} failed checks`}`,
     );
   }
-  if (!flags.has('--json')) print('This host can take part in a shared SR.');
+  if (!flags.has('json')) print('This host can take part in a shared SR.');
 }
 
 /** The results of all checks that are not `fine`. */

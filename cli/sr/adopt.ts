@@ -1,21 +1,16 @@
 import { checkTypedConfig } from '../../volume/config/typed-config.ts';
 import type { OwnedSr } from '../../volume/providers/driver/index.ts';
 import { loadProvider } from '../../volume/providers/index.ts';
-import { readFlags, UsageError } from '../command/index.ts';
+import { UsageError } from '../command/index.ts';
+import { readOptions } from '../command/options.ts';
 import type { Terminal } from '../text/terminal.ts';
 import { introduceSr } from '../text/xe.ts';
 import { readDeviceConfig } from './device-config.ts';
 
 /** `gfs2-sr sr adopt` */
 export async function adopt(args: readonly string[], { print, readInput }: Terminal): Promise<void> {
-  const flags = readFlags(
-    args.filter((word) => word.startsWith('-')),
-    ['--yes'],
-  );
-  const { open, configuration } = await readDeviceConfig(
-    args.filter((word) => !word.startsWith('-')),
-    readInput,
-  );
+  const { flags, words } = readOptions(args, [], ['yes']);
+  const { open, configuration } = await readDeviceConfig(words, readInput);
   const provider = await loadProvider(checkTypedConfig(configuration).provider);
   if (provider.findOwner === undefined || provider.adopt === undefined) {
     throw new UsageError('only an SR on a LUN belongs to a cluster');
@@ -24,7 +19,7 @@ export async function adopt(args: readonly string[], { print, readInput }: Termi
   if (sr.isOurs) print(`The SR "${sr.name}" (${sr.uuid}) belongs to this cluster.`);
   else {
     for (const line of describeOwner(sr)) print(line);
-    if (!flags.has('--yes')) {
+    if (!flags.has('yes')) {
       print('Nothing was changed. With --yes, this cluster takes it over.');
       return;
     }

@@ -3,7 +3,7 @@ import { loadInitiator } from '../../volume/providers/iscsi/parts.ts';
 import { withLunLock } from '../../volume/providers/lun/lun-lock.ts';
 import { findLunUse } from '../../volume/providers/lun/lun-use.ts';
 import { announceLuns } from '../../volume/xapi/announce-luns.ts';
-import { readFlags } from '../command/index.ts';
+import { readFlags } from '../command/options.ts';
 
 /** `gfs2-sr sr announce`: does for sm what the attach of an earlier version has not done. */
 export async function announce(args: readonly string[]): Promise<void> {

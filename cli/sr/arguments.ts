@@ -1,11 +1,12 @@
 import type { AttachedSr } from '../../volume/attached/attached.ts';
-import { readFlags, UsageError } from '../command/index.ts';
+import { UsageError } from '../command/index.ts';
+import { readOptions } from '../command/options.ts';
 import { attachedSrs, findSr } from './find.ts';
 
 /**
  * Reads the arguments of a command for one SR: its name, and flags in any position.
  *
- * @param known the flags' names, such as `--json`.
+ * @param known the flags' names, such as `json`.
  * @returns the SR.
  * @throws UsageError; and the errors of {@link findSr}.
  */
@@ -38,9 +39,9 @@ function splitArguments<F extends string>(
   args: readonly string[],
   known: readonly F[],
 ): { readonly names: readonly string[]; readonly flags: ReadonlySet<F> } {
-  const flags = args.filter((word) => word.startsWith('-'));
-  if (flags.includes('--yes') && flags.includes('--dry-run')) {
+  const { flags, words } = readOptions(args, [], known);
+  const given: ReadonlySet<string> = flags;
+  if (given.has('yes') && given.has('dry-run'))
     throw new UsageError('--yes and --dry-run exclude each other');
-  }
-  return { names: args.filter((word) => !word.startsWith('-')), flags: readFlags(flags, known) };
+  return { names: words, flags };
 }

@@ -1,7 +1,7 @@
 /** Runs background work for attached SRs. Users start it for one SR, and timers for all. */
 import { messageOf } from '../../src/text/error-message.ts';
 import { type AttachedSr, getAttached, listAttached } from '../../volume/attached/attached.ts';
-import { type Progress, runAsTask } from '../../volume/tasks/run.ts';
+import { type Description, type Progress, runAsTask } from '../../volume/tasks/run.ts';
 import { UsageError } from '../command/index.ts';
 import { readOptions } from '../command/options.ts';
 import type { Terminal } from '../text/terminal.ts';
@@ -60,6 +60,28 @@ export function stoppedBySignals(): AbortSignal {
   return stop.signal;
 }
 
+/** Runs work as a task, and shows its progress. `bytes` are those of the whole work, if they are known. */
+export async function runShownTask<T>(
+  description: Description,
+  {
+    stopped,
+    terminal,
+    bytes,
+  }: { readonly stopped: AbortSignal; readonly terminal: Terminal; readonly bytes?: number },
+  work: (progress: Progress) => Promise<T>,
+): Promise<T> {
+  using line = terminal.showProgress(bytes);
+  return await runAsTask(description, ({ signal, report }) =>
+    work({
+      signal: AbortSignal.any([signal, stopped]),
+      report(done) {
+        report(done);
+        line.report(done);
+      },
+    }),
+  );
+}
+
 /**
  * Does the work for one SR after the other, each as a task. Continues after a failure.
  *
@@ -68,15 +90,18 @@ export function stoppedBySignals(): AbortSignal {
 export async function workFor(
   { srs, isForAll }: BackgroundArguments,
   { task, command, work, isExpected, failure }: BackgroundWork,
-  { print, note }: Terminal,
+  terminal: Terminal,
 ): Promise<void> {
+  const { print, note } = terminal;
   const stopped = stoppedBySignals();
   let hasFailed = false;
   for (const uuid of srs) {
     try {
       const sr = getAttached(uuid);
-      const line = await runAsTask({ what: task, sr: sr.uuid, dbg: command }, ({ signal, report }) =>
-        work(sr, { signal: AbortSignal.any([signal, stopped]), report }),
+      const line = await runShownTask(
+        { what: task, sr: sr.uuid, dbg: command },
+        { stopped, terminal },
+        (progress) => work(sr, progress),
       );
       print(`${sr.uuid}: ${line}`);
     } catch (error) {

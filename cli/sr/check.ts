@@ -6,9 +6,9 @@ import { readSrArguments } from './arguments.ts';
 /** `gfs2-sr sr check` */
 export async function check(args: readonly string[], terminal: Terminal): Promise<void> {
   const { print, printJson } = terminal;
-  const { sr, flags } = readSrArguments(args, ['--json']);
+  const { sr, flags } = readSrArguments(args, ['json']);
   const { findings, notes } = await checkSr(sr);
-  if (flags.has('--json')) {
+  if (flags.has('json')) {
     printJson({ findings: findings.map(({ fix, ...shown }) => shown), notes });
   } else {
     for (const sentence of [...findings.map(describeFinding), ...notes]) {

@@ -1,3 +1,4 @@
+import { isUuid } from '../../src/uuid.ts';
 import { type AttachedSr, findAttached, getAttached, listAttached } from '../../volume/attached/attached.ts';
 
 /** A shorter beginning of a uuid is not accepted, because it may be a typing error. */
@@ -13,10 +14,15 @@ export function attachedSrs(): readonly AttachedSr[] {
 /**
  * Finds an attached SR by its uuid, by the beginning of its uuid, or by its name.
  *
- * @throws NamedError `Sr_not_attached`; Error if there are several such SRs.
+ * @throws Error if there is no such SR, or several.
  */
 export function findSr(named: string): AttachedSr {
-  return findAttached(named) ?? chooseSr(attachedSrs(), named) ?? getAttached(named);
+  const sr = findAttached(named) ?? chooseSr(attachedSrs(), named);
+  if (sr !== undefined || isUuid(named)) return sr ?? getAttached(named);
+  const names = attachedSrs().map(({ name, uuid }) => `${JSON.stringify(name)} (${uuid})`);
+  throw new Error(
+    `The SR ${JSON.stringify(named)} is not attached on this host. ${names.length === 0 ? 'Attach it first (xe pbd-plug).' : `These are: ${names.join(', ')}`}`,
+  );
 }
 
 /**

@@ -5,13 +5,13 @@ import { withoutEmptySnapshots } from '../../volume/import/form-trees.ts';
 import { importTree } from '../../volume/import/import-tree.ts';
 import { type ImportPlan, listMissing, planImport, recordNewStates } from '../../volume/import/plan.ts';
 import { takeTurn, tryTurn } from '../../volume/import/turn.ts';
-import { type Progress, runAsTask } from '../../volume/tasks/run.ts';
+import type { Progress } from '../../volume/tasks/run.ts';
 import { UsageError } from '../command/index.ts';
 import { readOptions } from '../command/options.ts';
 import { printable } from '../text/characters.ts';
 import { formatTable } from '../text/table.ts';
 import type { Terminal } from '../text/terminal.ts';
-import { stoppedBySignals } from './background.ts';
+import { runShownTask, stoppedBySignals } from './background.ts';
 import { findSr } from './find.ts';
 import { columns, listDisks, namesOf } from './import-listing.ts';
 
@@ -63,20 +63,25 @@ async function importTrees(
   place: ForeignPlace,
   sr: AttachedSr,
   { toImport: trees, needs }: ImportPlan,
-  { print, note }: Terminal,
+  terminal: Terminal,
 ): Promise<ReadonlyMap<string, string>> {
+  const { print, note } = terminal;
   const stopped = stoppedBySignals();
   const failures = new Map<string, string>();
   for (const [index, tree] of trees.entries()) {
     const names = namesOf(tree);
     note(`${index + 1} of ${trees.length}: ${names} ...`);
-    const work = ({ signal, report }: Progress): Promise<void> =>
-      place.whileReadable(tree.images, () => {
-        const progress = { signal: AbortSignal.any([signal, stopped]), report };
-        return importTree(sr, withoutEmptySnapshots(tree, isEmptyImage), needs, progress);
-      });
+    const work = (progress: Progress): Promise<void> =>
+      place.whileReadable(tree.images, () =>
+        importTree(sr, withoutEmptySnapshots(tree, isEmptyImage), needs, progress),
+      );
+    const bytes = tree.images.reduce((sum, { file }) => sum + (needs.get(file) ?? 0), 0);
     try {
-      await runAsTask({ what: 'import disks', sr: sr.uuid, dbg: 'gfs2-sr sr import' }, work);
+      await runShownTask(
+        { what: 'import disks', sr: sr.uuid, dbg: 'gfs2-sr sr import' },
+        { stopped, terminal, bytes },
+        work,
+      );
       print(`${names}: imported, and compared with what was read`);
     } catch (error) {
       if (stopped.aborted) throw error;

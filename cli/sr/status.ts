@@ -7,11 +7,11 @@ import { findDamagedRecords, findStates } from './state.ts';
 
 /** `gfs2-sr sr status` */
 export async function status(args: readonly string[], terminal: Terminal): Promise<void> {
-  const { srs, flags } = readSrsArguments(args, ['--json']);
+  const { srs, flags } = readSrsArguments(args, ['json']);
   const { print, printJson } = terminal;
   const states = await findStates(srs);
   const damaged = findDamagedRecords();
-  if (flags.has('--json')) {
+  if (flags.has('json')) {
     printJson(states.map(srToJson));
     return;
   }

@@ -4,7 +4,7 @@ import { readSrArguments } from './arguments.ts';
 
 /** `gfs2-sr sr upgrade` */
 export async function upgrade(args: readonly string[], { print }: Terminal): Promise<void> {
-  const { sr, flags } = readSrArguments(args, ['--yes', '--dry-run']);
+  const { sr, flags } = readSrArguments(args, ['yes', 'dry-run']);
   const { from, to, obstacles } = await planUpgrade(sr);
   if (from === to) {
     print(
@@ -16,7 +16,7 @@ export async function upgrade(args: readonly string[], { print }: Terminal): Pro
     for (const obstacle of obstacles) print(obstacle);
     throw new Error(`the SR has format ${from}, and keeps it until that is done`);
   }
-  if (!flags.has('--yes')) {
+  if (!flags.has('yes')) {
     print(
       `The SR has format ${from}, and would get format ${to}: hosts with an earlier version of the plugin cannot use it any more then, and there is no way back.`,
     );

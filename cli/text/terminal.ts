@@ -11,6 +11,12 @@ export interface Screen extends Disposable {
   readonly closed: AbortSignal;
 }
 
+/** A line that shows the progress of long work. Disposing of it removes the line. */
+export interface ProgressLine extends Disposable {
+  /** From 0 to 1. */
+  readonly report: (done: number) => void;
+}
+
 /** The input and output of a command. */
 export interface Terminal {
   /** Prints a line of the answer. */
@@ -23,6 +29,12 @@ export interface Terminal {
   readonly paint: (text: string, style: Style) => string;
   /** Prints a line to standard error: progress or a warning. */
   readonly note: (line: string) => void;
+  /**
+   * Shows progress, if standard error is a terminal.
+   *
+   * @param bytes of the whole work, for its rate.
+   */
+  readonly showProgress: (bytes?: number) => ProgressLine;
   /** Opens a full screen; undefined without a terminal. */
   readonly openScreen: (() => Screen) | undefined;
   /**

@@ -15,13 +15,13 @@ const firstInterval = 500;
 
 /** `gfs2-sr top` */
 export async function top(args: readonly string[], terminal: Terminal): Promise<void> {
-  const read = (): ReturnType<typeof readSrsArguments> => readSrsArguments(args, ['--once', '--json']);
+  const read = (): ReturnType<typeof readSrsArguments> => readSrsArguments(args, ['once', 'json']);
   const { flags } = read();
   const guests = new Guests();
   // Read the list of SRs again each time, because it may change.
   const collect = async (): Promise<Metrics> => await collectMetrics(read().srs, guests);
   const { openScreen } = terminal;
-  if (flags.size > 0 || openScreen === undefined) await showOnce(collect, flags.has('--json'), terminal);
+  if (flags.size > 0 || openScreen === undefined) await showOnce(collect, flags.has('json'), terminal);
   else {
     using screen = openScreen();
     await follow(collect, screen, terminal);

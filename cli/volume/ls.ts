@@ -7,10 +7,10 @@ import { type Entry, inOrder } from './form-trees.ts';
 
 /** `gfs2-sr volume ls` */
 export async function ls(args: readonly string[], terminal: Terminal): Promise<void> {
-  const { srs, flags } = readSrsArguments(args, ['--json']);
+  const { srs, flags } = readSrsArguments(args, ['json']);
   await listEach(srs, terminal, (listed) => {
     const { print, printJson, paint } = terminal;
-    if (flags.has('--json')) {
+    if (flags.has('json')) {
       printJson(listed.flatMap(({ sr, trees }) => list(trees).map((entry) => toJson(sr.uuid, entry))));
       return;
     }

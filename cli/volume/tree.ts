@@ -7,10 +7,10 @@ import type { Entry } from './form-trees.ts';
 
 /** `gfs2-sr volume tree` */
 export async function tree(args: readonly string[], terminal: Terminal): Promise<void> {
-  const { srs, flags } = readSrsArguments(args, ['--json']);
+  const { srs, flags } = readSrsArguments(args, ['json']);
   await listEach(srs, terminal, (listed) => {
     const { print, printJson, paint } = terminal;
-    if (flags.has('--json')) {
+    if (flags.has('json')) {
       printJson(
         listed.map(({ sr, trees }) => ({ uuid: sr.uuid, name: sr.name, volumes: trees.map(toJson) })),
       );

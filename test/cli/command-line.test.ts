@@ -1,10 +1,12 @@
 /** The command line `gfs2-sr`, as it is installed. */
 import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { mkdtempSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { expect, it } from 'vitest';
+import { commands } from '../../cli/commands.ts';
 import { installedRoot } from '../support/installation.ts';
 import { type Ended, runProcess } from '../support/xapi.ts';
 
@@ -93,4 +95,26 @@ it('runs through a link', async () => {
   } finally {
     rmSync(folder, { recursive: true });
   }
+});
+
+it('explains each option of each command', async () => {
+  for (const [name, { usage, options = {} }] of Object.entries(commands))
+    expect(Object.keys(options).sort(), name).toEqual((usage.match(/--[a-z-]+/g) ?? []).sort());
+  expect((await gfs2Sr(['help', 'sr', 'repair'])).stdout).toMatch(
+    /^ {2}--remove-lost {2}Also remove the volumes/m,
+  );
+});
+
+it('says so if xapi does not run', async () => {
+  expect((await gfs2Sr(['pool', 'status'])).stderr).toMatch(
+    /^gfs2-sr pool status: xapi is not running on this host/,
+  );
+});
+
+it('ends without a word at Ctrl-C', async () => {
+  const child = spawn(installed, ['cluster', 'set-up'], { detached: true });
+  // The command runs once it has read more than a pipe holds.
+  await new Promise((resolve) => child.stdin.write(' '.repeat(600_000), resolve));
+  process.kill(-(child.pid as number), 'SIGINT');
+  expect(await Promise.all([text(child.stderr), once(child, 'exit')])).toEqual(['', [null, 'SIGINT']]);
 });

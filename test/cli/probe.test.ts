@@ -65,7 +65,7 @@ it.each([
   [1, () => [portal, array.openTarget, '2'], /shows no LUN 2 to this machine; it shows 1, 5, 300/],
   [1, () => [portal, array.openTarget, 'sdb'], /LUN cannot be used: it is a device name/],
   [1, () => [portal, '127.0.0.2'], /name 1 of iqns begins with the address/],
-  [2, () => [portal, '--jsn'], /Unknown option '--jsn'; write: gfs2-sr probe /],
+  [2, () => [portal, '--jsn'], /"--jsn" means nothing here; write: gfs2-sr probe /],
 ])('ends with exit code %i and the cause', async (exitCode, words, cause) => {
   const ended = await probe(words());
   expect(ended.stderr).toMatch(cause);
