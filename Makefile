@@ -5,6 +5,7 @@
 ## make mutate    remove each rule of fencing once, which the simulation must notice
 ## make asan      the initiator's tests under AddressSanitizer, with a leak check
 ## make bench     the benchmarks, or BENCH=datapath; figures go to bench/figures, with SIZE=quick to build/figures
+## make docs      the list of errors in docs/troubleshooting.md, from src/error-table
 ## make install   the plugins, below DESTDIR
 ## make package   what a bare dom0 installs, as .rpm, .deb and .tar.xz, in build/package
 ## make pool-test  install, guests and faults on a real POOL=ADDRESS, by ssh and xe: test/pool-test/README.md
@@ -39,7 +40,7 @@ GYP := $(NODE) node_modules/node-gyp/bin/node-gyp.js --nodedir=$(CURDIR)/node_mo
 SOURCES = $(shell find src scsi formats volume datapath cluster cli plugins native/lib -name '*.ts' -not -name '*.test.ts')
 NATIVE_SOURCES = $(shell find native src datapath cluster volume packaging -name '*.cc' -o -name '*.h' -o -name '*.gyp')
 
-.PHONY: FORCE help demo test test-all test-tools simulate mutate lint asan bench install package pool-test clean packages root lab lab-box lab-check lab-down \
+.PHONY: FORCE help demo docs test test-all test-tools simulate mutate lint asan bench install package pool-test clean packages root lab lab-box lab-check lab-down \
   lab-install lab-packages lab-scenario lab-ssh lab-up npm-compiled npm-sources
 
 help:
@@ -66,6 +67,9 @@ mutate: build/Release/.built
 lint: node_modules/.installed
 	$(NODE) node_modules/@biomejs/biome/bin/biome check .
 	$(NODE) node_modules/typescript/bin/tsc --noEmit -p .
+
+docs: node_modules/.installed
+	$(NODE) packaging/error-list.ts
 
 asan: build/Release/.built packages
 	native/test/asan.sh

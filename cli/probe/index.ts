@@ -1,5 +1,7 @@
 /** `gfs2-sr probe`: from the address of an array to the command that makes an SR on one of its LUNs. */
+
 import { formatPortals, type Portal, parsePortals } from '../../src/iscsi/portal.ts';
+import { isKind } from '../../src/smapi/errors.ts';
 import type { ProbeResult } from '../../src/smapi/interface.ts';
 import { UsageError } from '../command/index.ts';
 import { formatTable } from '../text/table.ts';
@@ -104,7 +106,7 @@ async function askAs(
     try {
       return await probeArray({ ...configuration, ...chap }, name);
     } catch (error) {
-      if (!(error instanceof Error) || error.name !== 'LoginFailed' || chapuser !== undefined) throw error;
+      if (!isKind(error, 'LoginFailed') || chapuser !== undefined) throw error;
       throw new Error(`${error.message} For CHAP, add --chapuser NAME.`, { cause: error });
     }
   };

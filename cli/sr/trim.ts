@@ -1,4 +1,5 @@
 import { formatSize } from '../../src/size.ts';
+import { isKind } from '../../src/smapi/errors.ts';
 import { backgroundTasks } from '../../volume/tasks/background.ts';
 import { trimSr } from '../../volume/trim/trim.ts';
 import type { Terminal } from '../text/terminal.ts';
@@ -14,7 +15,7 @@ const recently = 5 * 24 * 3_600_000;
  * Errors that are no failure of the timer: another host trims the SR, the SR does not support it, or the SR
  * was detached.
  */
-const expected = ['TrimRunning', 'TrimUnsupported', 'Cancelled'];
+const expected = ['TrimRunning', 'TrimUnsupported', 'Cancelled'] as const;
 
 /** `gfs2-sr sr trim` */
 export async function trim(args: readonly string[], terminal: Terminal): Promise<void> {
@@ -31,7 +32,7 @@ export async function trim(args: readonly string[], terminal: Terminal): Promise
           ? `${formatSize(done)} of free space discarded`
           : `left alone, because its free space was discarded on ${done.toISOString().slice(0, 10)}`;
       },
-      isExpected: (error) => error instanceof Error && expected.includes(error.name),
+      isExpected: (error) => isKind(error, ...expected),
       failure: 'the free space of some SRs was not discarded',
     },
     terminal,

@@ -3,7 +3,7 @@ import { connect, type Server } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { hostPaths } from '../../src/host-paths.ts';
 import { serveSocket } from '../../src/request-socket.ts';
-import { PluginError } from '../../src/smapi/errors.ts';
+import { PluginError, receivedError } from '../../src/smapi/errors.ts';
 import { logOf } from '../../src/systemd/logs.ts';
 import type { HaSummary } from '../ha/index.ts';
 
@@ -107,7 +107,7 @@ export async function askMonitor<Call extends Request['call']>(
     socket.end(JSON.stringify(request));
     const answer = JSON.parse(await text(socket)) as Answer;
     if ('value' in answer) return answer.value as AnswerTo<Call>;
-    throw new PluginError(answer.error.name, answer.error.message);
+    throw receivedError(answer.error);
   } catch (error) {
     if (error instanceof PluginError) throw error;
     // How a stream ends that was destroyed.

@@ -80,7 +80,7 @@ describe('an invitation', () => {
 
   it('is left to others by a host that was refused', async () => {
     const invitation = await invitations.make();
-    refusal = new PluginError('Refused', 'not now');
+    refusal = new PluginError('NameTaken', 'not now');
     await expect(join(invitation, 'host2')).rejects.toThrow('not now');
     refusal = undefined;
     expect(await join(invitation, 'host3')).toEqual(['host1', 'host3']);

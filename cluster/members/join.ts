@@ -2,7 +2,7 @@
 import { isIPv6 } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { connect } from 'node:tls';
-import { PluginError } from '../../src/smapi/errors.ts';
+import { PluginError, receivedError } from '../../src/smapi/errors.ts';
 import { hostAddresses } from './addresses.ts';
 import { type Invitation, type JoinAnswer, joinPort, tlsOptions } from './invitation.ts';
 import { parseRecord } from './record.ts';
@@ -51,7 +51,7 @@ export async function askToJoin(
   }
   if (answer === '') throw failure(host, undefined);
   const parsed = parseAnswer(host, answer);
-  if ('error' in parsed) throw new PluginError(parsed.error.name, parsed.error.message);
+  if ('error' in parsed) throw receivedError(parsed.error);
   return parsed;
 }
 

@@ -7,7 +7,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { extendDeadlines } from '../../src/call/deadline.ts';
 import { log } from '../../src/posix/log.ts';
-import { PluginError } from '../../src/smapi/errors.ts';
+import { isKind, PluginError } from '../../src/smapi/errors.ts';
 import { ImageBusy } from '../images/image.ts';
 import { isGuest } from './domains.ts';
 
@@ -19,12 +19,12 @@ const pause = 20;
 /** Whether an activation can succeed later without an admin. */
 export function delaysActivation(error: PluginError): boolean {
   // A disk that this host is still stopping gives DeviceInUse.
-  return error instanceof ImageBusy || ['LockTimeout', 'DeviceInUse'].includes(error.name);
+  return error instanceof ImageBusy || isKind(error, 'LockTimeout', 'DeviceInUse');
 }
 
 /** Whether a release can succeed later without an admin. */
 export function delaysRelease(error: PluginError): boolean {
-  return ['LockTimeout', 'DeviceInUse', 'DiskUnresponsive'].includes(error.name);
+  return isKind(error, 'LockTimeout', 'DeviceInUse', 'DiskUnresponsive');
 }
 
 /**

@@ -1,3 +1,4 @@
+import type { ErrorKind, NumberOf } from '../error-table/index.ts';
 import { messageOf } from '../text/error-message.ts';
 import type { InterfaceError } from './interface.ts';
 import type { JsonObject } from './json.ts';
@@ -30,7 +31,7 @@ export class SmapiError extends Error {
 export class NamedError extends SmapiError {
   override readonly name: InterfaceError;
 
-  constructor(name: InterfaceError, argument: string, message: string) {
+  constructor(name: InterfaceError & ErrorKind, argument: string, message: string) {
     super(genericCode, [name, argument], message);
     this.name = name;
   }
@@ -38,10 +39,9 @@ export class NamedError extends SmapiError {
 
 /** A failure that only this product knows: `SR_BACKEND_FAILURE` with its kind and the sentence. */
 export class PluginError extends SmapiError {
-  override readonly name: string;
+  override readonly name: ErrorKind;
 
-  /** @param kind a short name for the kind of failure in CamelCase, such as `LunInUse`. */
-  constructor(kind: string, message: string, options?: ErrorOptions) {
+  constructor(kind: ErrorKind, message: string, options?: ErrorOptions) {
     super(genericCode, [kind, message], message, options);
     this.name = kind;
   }
@@ -52,13 +52,32 @@ export class PluginError extends SmapiError {
  * defines: 140 (unknown host name), 141 (cannot connect), 68 (login or CHAP refused), 107 (no LUNs) and
  * others.
  */
-export class NumberedError extends SmapiError {
-  override readonly name: string;
+export class NumberedError<Kind extends ErrorKind = ErrorKind> extends SmapiError {
+  override readonly name: ErrorKind;
 
-  constructor(number: number, kind: string, message: string, options?: ErrorOptions) {
+  constructor(number: NumberOf<Kind>, kind: Kind, message: string, options?: ErrorOptions) {
     super(`${genericCode}_${number}`, [kind, message], message, options);
     this.name = kind;
   }
+}
+
+/** Whether a thrown value is of one of some kinds. Checks its name, because separately bundled parts have their own classes. */
+export function isKind<Kind extends ErrorKind>(
+  error: unknown,
+  ...kinds: readonly Kind[]
+): error is Error & { readonly name: Kind } {
+  return error instanceof Error && kinds.some((kind) => kind === error.name);
+}
+
+/** An error that another process has sent. A later version may have more kinds. */
+export function receivedError({
+  name,
+  message,
+}: {
+  readonly name: string;
+  readonly message: string;
+}): PluginError {
+  return new PluginError(name as ErrorKind, message);
 }
 
 /** An error in the format of the wire. */

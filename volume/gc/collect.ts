@@ -8,6 +8,7 @@ import {
 } from '../../datapath/running/index.ts';
 import { isWritten } from '../../formats/locks/index.ts';
 import { log } from '../../src/posix/log.ts';
+import { isKind } from '../../src/smapi/errors.ts';
 import { messageOf } from '../../src/text/error-message.ts';
 import type { AttachedSr } from '../attached/attached.ts';
 import { listWithDescendants } from '../catalog/images.ts';
@@ -99,7 +100,7 @@ async function mergeAll(sr: AttachedSr, options: MergeOptions): Promise<Omit<Col
         'warning',
         `the image ${uuid} of the SR ${sr.uuid} could not be merged into its parent: ${messageOf(error)}`,
       );
-      if (error instanceof Error && ['SRFull', 'NoSpace'].includes(error.name)) counts['no-space']++;
+      if (isKind(error, 'SRFull', 'NoSpace')) counts['no-space']++;
       else failures.set(uuid, messageOf(error));
     }
   }

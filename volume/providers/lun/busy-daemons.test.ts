@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { PluginError } from '../../../src/smapi/errors.ts';
 import { askBusyDaemons } from './busy-daemons.ts';
 
-function failsWith(...kinds: string[]): () => Promise<string> {
+function failsWith(...kinds: PluginError['name'][]): () => Promise<string> {
   return async () => {
     const kind = kinds.shift();
     if (kind !== undefined) throw new PluginError(kind, `${kind}.`);

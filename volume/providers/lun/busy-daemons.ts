@@ -1,5 +1,7 @@
 /** Asks the cluster's daemons for an attach. A host is busiest after its boot, and an SR stays unplugged after a failed attach. */
+
 import { log } from '../../../src/posix/log.ts';
+import { isKind } from '../../../src/smapi/errors.ts';
 
 const tries = 3;
 
@@ -10,7 +12,7 @@ export async function askBusyDaemons<T>(question: () => Promise<T>): Promise<T> 
       return await question();
     } catch (error) {
       // The name decides, because the cluster's bundle has its own copy of the class.
-      if (attempt === tries || !(error instanceof Error && error.name === 'DaemonSilent')) throw error;
+      if (attempt === tries || !isKind(error, 'DaemonSilent')) throw error;
       log('warning', `${error.message} The attach asks again.`);
     }
   }

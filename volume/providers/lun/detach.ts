@@ -1,7 +1,7 @@
 /** SR.detach of an SR on a LUN. */
 import { waitsFor } from '../../../src/call/deadline.ts';
 import { parseScsiId } from '../../../src/scsi-id.ts';
-import { PluginError } from '../../../src/smapi/errors.ts';
+import { isKind, PluginError } from '../../../src/smapi/errors.ts';
 import type { AttachedSr } from '../../attached/attached.ts';
 import { listBareVolumes } from '../../catalog/volumes.ts';
 import { volumesInUse } from '../../images/in-use.ts';
@@ -107,7 +107,7 @@ async function depart(sr: AttachedSr, use: LunUse, device: string): Promise<void
   try {
     await unmountSr(sr.uuid);
   } catch (error) {
-    if ((error as Error).name !== 'SRInUse') throw error;
+    if (!isKind(error, 'SRInUse')) throw error;
     await attempt(`the SR ${sr.uuid} was not told that this host stays`, async () => {
       const { requireCluster } = await loadCluster();
       const { hostName } = await transportOf(use);
