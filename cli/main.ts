@@ -7,6 +7,7 @@ import { carriedPackages } from '../src/commands/find-command.ts';
 import { hostPaths } from '../src/host-paths.ts';
 import { requireOwnFolder } from '../src/own-folder.ts';
 import { posix } from '../src/posix/index.ts';
+import { listFrames } from '../src/smapi/backtrace.ts';
 import { messageOf } from '../src/text/error-message.ts';
 import { nameCharacter } from '../src/typed-text.ts';
 import { installedVersion } from '../src/version.ts';
@@ -56,7 +57,10 @@ async function run(
       terminal.note(`${called}: ${sentence}; write: ${called} ${command.usage}`.trimEnd());
       return 2;
     }
-    terminal.note(`${called}: ${sentence}`);
+    // Only a fault of the program throws these.
+    const isBug = error instanceof TypeError || error instanceof ReferenceError;
+    const frames = isBug ? listFrames(error).map(({ file, line }) => `  at ${file}:${line}`) : [];
+    for (const line of [`${called}: ${sentence}`, ...frames]) terminal.note(line);
     return 1;
   }
 }

@@ -4,8 +4,10 @@
  * With `--fault-points`, a call dies at the step in `GFS2_SR_FAULT`. This is only for tests on real hosts,
  * never for a release. `node packaging/fault-points.ts` prints the steps.
  */
-import { join } from 'node:path';
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { join, resolve } from 'node:path';
 import { build, type Plugin } from 'esbuild';
+import { formLineTable } from './line-table.ts';
 import { plugins, programs } from './plugins.ts';
 
 const root = join(import.meta.dirname, '..');
@@ -47,9 +49,18 @@ const loadApart: Plugin = {
   },
 };
 
-await build({
+/** All datapaths have one program, which finds its scheme in the name that it is started by. */
+const datapaths = plugins.filter(({ kind }) => kind === 'datapath');
+const ofDatapaths = 'datapaths';
+
+const { outputFiles } = await build({
+  absWorkingDir: root,
   entryPoints: [
-    ...[...plugins, ...programs].map(({ name, main }) => ({ in: join(root, main), out: name })),
+    { in: join(root, datapaths[0]?.main ?? ''), out: ofDatapaths },
+    ...[...plugins.filter((plugin) => !datapaths.includes(plugin)), ...programs].map(({ name, main }) => ({
+      in: join(root, main),
+      out: name,
+    })),
     ...apart.map(({ module, out }) => ({ in: join(root, module), out })),
     { in: join(root, 'src/standby/stand-by.ts'), out: 'standby' },
     ...(flag === '--fault-points'
@@ -57,15 +68,16 @@ await build({
       : []),
   ],
   plugins: [loadApart],
-  outdir: output,
+  outdir: resolve(output),
   bundle: true,
   platform: 'node',
   target: 'node26',
   // CommonJS starts 4 to 6 ms sooner than ES modules and needs no compile cache to be as fast as bare Node.
   format: 'cjs',
   outExtension: { '.js': '.cjs' },
-  minifySyntax: true,
-  minifyWhitespace: true,
+  sourcemap: 'external',
+  sourcesContent: false,
+  write: false,
   legalComments: 'none',
   // dbus-next does not need these modules here. They pass file descriptors, and find session buses through an
   // X server.
@@ -84,3 +96,12 @@ await build({
   },
   logLevel: 'warning',
 });
+
+mkdirSync(output, { recursive: true });
+for (const { path, text } of outputFiles.filter(({ path }) => path.endsWith('.cjs'))) {
+  const map = outputFiles.find((each) => each.path === `${path}.map`)?.text ?? '';
+  writeFileSync(path, text);
+  writeFileSync(`${path}.lines`, JSON.stringify(formLineTable(text, map, resolve(output), root)));
+}
+for (const { name } of datapaths)
+  writeFileSync(join(output, `${name}.cjs`), `require('./${ofDatapaths}.cjs');\n`);

@@ -1,5 +1,6 @@
 import type { ErrorKind, NumberOf } from '../error-table/index.ts';
 import { messageOf } from '../text/error-message.ts';
+import { listFrames } from './backtrace.ts';
 import type { InterfaceError } from './interface.ts';
 import type { JsonObject } from './json.ts';
 
@@ -95,7 +96,7 @@ export interface WireError extends JsonObject {
 export function toWireError(error: unknown): WireError {
   const message = messageOf(error);
   const name = error instanceof Error ? error.name : 'Error';
-  const frames = stackFrames(error);
+  const frames = listFrames(error);
   const { code, params } = isSmapiError(error) ? error : { code: genericCode, params: [name, message] };
   return {
     code,
@@ -103,7 +104,7 @@ export function toWireError(error: unknown): WireError {
     backtrace: {
       error: `${name}: ${message}`,
       files: frames.map(({ file }) => file),
-      lines: frames.map(({ line }) => line),
+      lines: frames.map(({ line }) => BigInt(line)),
     },
   };
 }
@@ -114,12 +115,4 @@ export function toWireError(error: unknown): WireError {
  */
 export function isSmapiError(error: unknown): error is Pick<SmapiError, 'code' | 'params'> {
   return error instanceof Error && 'params' in error && Array.isArray(error.params) && 'code' in error;
-}
-
-function stackFrames(error: unknown): readonly { file: string; line: bigint }[] {
-  if (!(error instanceof Error) || error.stack === undefined) return [];
-  return [...error.stack.matchAll(/^\s+at .*?([^\s(]+?):(\d+):\d+\)?$/gm)].map(([, file, line]) => ({
-    file: file ?? '',
-    line: BigInt(line ?? 0),
-  }));
 }

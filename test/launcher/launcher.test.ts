@@ -240,6 +240,17 @@ describe('the installed tree', () => {
     expect(listed).not.toContain('datapath/raw+file/Datapath.import_activate');
   });
 
+  it('names the file and line of the source in a backtrace', async () => {
+    const { stdout } = await runProcess(
+      entryFile(volumePluginFolder, 'SR.stat'),
+      ['--json'],
+      `{"dbg":"","sr":"${crypto.randomUUID()}"}`,
+    );
+    const { files, lines } = JSON.parse(stdout).backtrace as { files: string[]; lines: number[] };
+    const source = readFileSync(join(import.meta.dirname, '../..', files[0] ?? ''), 'utf8').split('\n');
+    expect(source[(lines[0] ?? 0) - 1]).toContain('new NamedError(');
+  });
+
   it('names no place of the machine that built it', () => {
     const bundle = readFileSync(
       join(installedRoot, 'usr/libexec/gfs2-iscsi-sr/org.xen.xapi.storage.gfs2.cjs'),
