@@ -6,7 +6,7 @@ import { LongestFirst } from './test/support/sequencer.ts';
 const alone = [
   'volume/{health/write-cache,xcp-rrdd/files}.test.ts',
   'test/cluster/{requests,thin-array}.test.ts',
-  'test/datapath/{closing,full-storage,iscsi,qcow2-volumes}.test.ts',
+  'test/datapath/{closing,drain,full-storage,iscsi,qcow2-volumes}.test.ts',
   'test/dom0/old-kernel.test.ts',
   'test/guide/guide.test.ts',
   'test/iscsi/*.test.ts',

@@ -271,6 +271,11 @@ export const commands: Readonly<Record<string, Command>> = {
     summary: 'Tell sm which LUNs and iSCSI sessions the SRs use. Each attach and each upgrade does this.',
     run: async (args) => (await import('./sr/announce.ts')).announce(args),
   },
+  'vm drain': {
+    usage: 'VM',
+    summary: 'Pause a VM, and end the requests of its disks. xenopsd runs it before it forces a VM off.',
+    run: async (args) => (await import('./vm/drain.ts')).drain(args),
+  },
   'volume ls': {
     usage: '[SR] [--json]',
     summary: 'List the volumes of attached SRs, with their space',

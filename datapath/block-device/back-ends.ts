@@ -20,3 +20,10 @@ export function listBackEnds(): readonly BackEnd[] {
     return numbers === undefined ? [] : [{ name, device: numbers.join(':') }];
   });
 }
+
+/** Whether a block device, such as `nbd3`, has requests that it has not answered. */
+export function hasRequests(device: string | undefined): boolean {
+  return (
+    device !== undefined && /[1-9]/.test(readText(`${hostPaths.sys}/class/block/${device}/inflight`) ?? '')
+  );
+}

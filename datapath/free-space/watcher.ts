@@ -19,7 +19,7 @@ import { PluginError } from '../../src/smapi/errors.ts';
 import { isAnyCallAtWork } from '../disks/activation-state.ts';
 import { moveHelperToScope } from '../disks/scope.ts';
 import { listLostDisks } from '../schemes/lost-disks.ts';
-import { listAbandoned, listClosing } from './closing.ts';
+import { listClosing } from './closing.ts';
 import { isCurrentFile, noteGeneration, openWatchFile, watchPaths } from './paths.ts';
 import { letRequestsPass, pauseDisk, resumeIdleDisk, serveIdleDisk } from './pause.ts';
 import { freeSpaceReader } from './read-space.ts';
@@ -39,9 +39,6 @@ const failedEvery = 1_000;
  * runs.
  */
 const lockTimeout = 500;
-
-/** Checks in a row, one each second, after which the requests of a destroyed guest fail. */
-const abandonedChecks = 10;
 
 /** The known disks by their keys, including disks whose record was removed. */
 const disks = new Map<string, WrittenDisk>();
@@ -149,22 +146,11 @@ function list(): void {
   endLostDisks();
 }
 
-/** Lets VMs shut down whose disks are paused, or whose storage hangs. */
+/** Lets a paused disk be unplugged. */
 async function serveClosingDisks(): Promise<never> {
-  for (let checks = new Map<string, number>(); ; ) {
+  for (;;) {
     await sleep(listEvery);
     try {
-      const [abandoned, before] = [listAbandoned([...disks.values()]), checks];
-      checks = new Map(abandoned.map(({ key }) => [key, (before.get(key) ?? 0) + 1]));
-      for (const { key, path, failRequests } of abandoned) {
-        const count = checks.get(key) ?? 0;
-        if (count === abandonedChecks)
-          log(
-            'warning',
-            `the last requests of the disk ${path} fail, because its VM is off and its storage does not answer`,
-          );
-        if (count >= abandonedChecks) failRequests();
-      }
       const paused = [...disks.values()].filter((disk) => disk.isPaused());
       if (paused.length > 0) await Promise.all((await listClosing(paused)).map(letRequestsPass));
     } catch (error) {

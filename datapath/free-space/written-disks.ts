@@ -24,8 +24,6 @@ export interface WrittenDisk {
   readonly resume: () => Promise<boolean>;
   readonly letPass: () => Promise<void>;
   readonly serveAgain: () => Promise<void>;
-  /** See DiskDriver.failRequests. */
-  readonly failRequests: () => void;
 }
 
 /**
@@ -38,7 +36,7 @@ export function listWrittenDisks(keys?: readonly string[]): readonly WrittenDisk
 }
 
 function listDisks<R extends ActivationRecord, Server>(
-  { pausing, processOf, metersOf, isRecord, failRequests }: DiskDriver<R, Server>,
+  { pausing, processOf, metersOf, isRecord }: DiskDriver<R, Server>,
   keys: readonly string[] | undefined,
 ): readonly WrittenDisk[] {
   if (pausing === undefined) return [];
@@ -46,7 +44,6 @@ function listDisks<R extends ActivationRecord, Server>(
     .filter(({ record }) => record.mode === 'read-write')
     .map(({ key, record }) => ({
       ...toDisk(key, record, processOf?.(record), pausing),
-      failRequests: () => failRequests?.(key, record),
       get guestDevice() {
         return record.domains.some(isGuest) ? metersOf(record).device : undefined;
       },
@@ -58,7 +55,7 @@ function toDisk<R extends ActivationRecord>(
   record: R,
   pid: number | undefined,
   pausing: Pausing<R>,
-): Omit<WrittenDisk, 'guestDevice' | 'failRequests'> {
+): Omit<WrittenDisk, 'guestDevice'> {
   const isOurs = (): boolean => pid !== undefined && isProcessOf(key, pid);
   const isPaused = (): boolean => pausing.isPaused(key, record) && isOurs();
   return {

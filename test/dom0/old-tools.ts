@@ -165,7 +165,7 @@ export const oldTools: Readonly<Record<string, OldTool>> = {
 export const optionalTools = [
   ...['ip6tables-legacy-save', 'ip6tables-save', 'iptables-legacy-save', 'iptables-save', 'lvm', 'nft'],
   ...['ip6tables-legacy-restore', 'ip6tables-restore', 'iptables-legacy-restore', 'iptables-restore'],
-  ...['tap-ctl', 'vhd-util', 'xapi-storage-script', 'xenstore-list', 'xenstore-read'],
+  ...['tap-ctl', 'vhd-util', 'xapi-storage-script', 'xenstore-list', 'xenstore-read', 'xl'],
 ] as const;
 
 /** Programs that the package brings, and those of a host that are newer or dom0's own. */

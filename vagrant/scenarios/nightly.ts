@@ -145,9 +145,18 @@ async function shutDownPaused(stage: Stage, vm: Vm): Promise<Vm> {
     await fillSr(vm);
     await guest.run(`(while ${trim}; do :; done) &`);
     const domain = await guest.domain();
-    // As xenopsd shuts a disk down by force.
     await dom0.sh(
-      'sleep 5; xl pause "$1"; xenstore-write "/local/domain/0/backend/vbd/$1/51712/online" 0; xenstore-rm "/local/domain/$1/device/vbd/51712"',
+      'sleep 5; vm=$(xenstore-read "/local/domain/$1/vm"); gfs2-sr vm drain "$(basename "$vm")"',
+      [domain],
+      { timeout: 300_000 },
+    );
+    const inFlight = await dom0.sh('cat "/sys/class/block/$(basename "$(readlink -f "$1")")/inflight"', [
+      disk.device,
+    ]);
+    assert.doesNotMatch(inFlight, /[1-9]/);
+    // As xenopsd shuts a disk down by force, after its hook.
+    await dom0.sh(
+      'xenstore-write "/local/domain/0/backend/vbd/$1/51712/online" 0; xenstore-rm "/local/domain/$1/device/vbd/51712"',
       [domain],
     );
     other = await startVm(stage, dom0, sr, 'second');

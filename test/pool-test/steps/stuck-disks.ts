@@ -36,12 +36,11 @@ async function whileStalled(
   }
 }
 
-/** Waits until xenwatch has been blocked for 3 s, and then until it is free. */
-const followXenwatch = `# xenwatch was never blocked, or stays so
-state() { read _ _ state _ < /proc/$xenwatch/stat; sleep 1; [ $state = D ]; }
-xenwatch=$(pgrep -x xenwatch); blocked=0
-for try in $(seq 150); do
-  if state; then blocked=$((blocked + 1)); elif [ $blocked -ge 3 ]; then echo $blocked; exit; else blocked=0; fi
+/** Waits until a back end is gone. Its device must have no request then. */
+const followBackEnd = `# a request has outlasted its back end, or that stays
+for try in $(seq 300); do
+  [ -e "$1" ] || { ! grep -q '[1-9]' "$2/inflight"; exit; }
+  sleep 1
 done
 exit 1`;
 
@@ -71,21 +70,24 @@ export const stuckDisks: readonly Step[] = [
     async run(stage) {
       const guest = await stage.guest();
       const { host, domain } = await guest.running();
-      let [seconds, shutdown] = ['', Promise.resolve('')];
+      let shutdown = Promise.resolve('');
       try {
         await host.run(['xenstore-write', `/local/domain/${domain}/data/question`, 'trim']);
-        await whileStalled(stage, guest, async () => {
+        await whileStalled(stage, guest, async (device) => {
           // Its deactivate waits for the storage.
           shutdown = guest.xe('vm-shutdown', {}, '--force');
           shutdown.catch(() => {});
-          seconds = await host.sh(followXenwatch);
+          await host.sh(
+            followBackEnd,
+            `/sys/bus/xen-backend/devices/vbd-${domain}-51712/physical_device`,
+            device,
+          );
         });
         await shutdown;
       } finally {
         // It has destroyed its count.
         await stage.removeGuests('qcow2');
       }
-      return `xenwatch waited for ${seconds} s`;
     },
   },
 ];
