@@ -22,7 +22,7 @@ SHELL := /bin/bash
 
 # What a Debian 12 with node, npm, make and a compiler lacks: to build, and to test against the real things.
 BUILD_PACKAGES := libatomic1 libiscsi-dev python3
-TEST_PACKAGES := busybox-static dbus-daemon e2fsprogs gfs2-utils iproute2 iptables kmod libasan8 libiscsi-bin lvm2 mount nftables open-iscsi qemu-block-extra qemu-system-common qemu-utils spin strace tgt udev util-linux
+TEST_PACKAGES := busybox-static dbus-daemon e2fsprogs gfs2-utils iproute2 iptables iputils-ping kmod libasan8 libiscsi-bin lvm2 mount nftables open-iscsi qemu-block-extra qemu-system-common qemu-utils spin strace tgt udev util-linux
 BENCH_PACKAGES := fio
 PACKAGE_PACKAGES := binutils dpkg-dev gnupg rpm xz-utils
 # To build the lab's box and to run its machines.

@@ -110,6 +110,21 @@ export const commands: Readonly<Record<string, Command>> = {
     options: json,
     run: async (args, terminal) => (await import('./pool/status.ts')).status(args, terminal),
   },
+  'pool validate': {
+    usage: '(KEY=VALUE... | SR) [--pull-cables SECONDS] [--report FILE] [--json] [< SECRETS]',
+    summary: 'Test all hosts against an empty LUN before an SR is made: paths, networks, fences and flushes',
+    options: {
+      '--pull-cables':
+        'At the end, write by all paths for this time, while you pull a cable or fail a controller over.',
+      '--report': 'Also write the results to this file, as JSON.',
+      ...json,
+    },
+    details: [
+      'KEY=VALUE is the device-config, as for gfs2-sr sr adopt. gfs2-sr probe prints this command for an empty LUN.',
+      'It refuses a LUN with data, resets no host, and cleans up. On the LUN of an SR, it only reads.',
+    ],
+    run: async (args, terminal) => (await import('./validate/index.ts')).validatePool(args, terminal),
+  },
   top: {
     usage: '[SR] [--once] [--json]',
     summary: 'Show reads and writes of attached SRs and their running disks, the busiest first',

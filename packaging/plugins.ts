@@ -37,6 +37,7 @@ export const programs: readonly InstalledProgram[] = [
   { name: 'gfs2-sr-pool', main: 'cluster/monitor/main.ts' },
   { name: 'gfs2-sr-figures', main: 'volume/metrics/main.ts' },
   { name: 'gfs2-sr-host', main: 'cli/pool/host-main.ts' },
+  { name: 'gfs2-sr-validate', main: 'cli/validate/worker-main.ts' },
   { name: 'gfs2-sr-new-path', main: 'cluster/agents/new-path-main.ts' },
   { name: 'gfs2-sr-fence-storage', main: 'cluster/agents/storage-main.ts' },
   { name: 'gfs2-sr-fence-ipmi', main: 'cluster/agents/ipmi-main.ts' },

@@ -46,14 +46,26 @@ export function describeUse(
   const secrets = Object.entries({ chappassword, incoming_chappassword }).flatMap(([key, value]) =>
     value === undefined ? [] : [`device-config:${key}-filename=FILE`],
   );
+  const place = { ...configuration, ips: portalsOf(row) };
+  const test = [
+    `To test all hosts with LUN ${extra_info.LUN} first, after gfs2-sr pool enable:`,
+    ...(secrets.length === 0 ? [] : ['(SECRETS is a file with a line KEY=SECRET for each CHAP secret.)']),
+    [
+      'gfs2-sr pool validate',
+      ...deviceConfigWords(place).map((word) => word.replace('device-config:', '')),
+      ...(secrets.length === 0 ? [] : ['< SECRETS']),
+    ].join(' '),
+    '',
+  ];
   return [
+    ...(isFree ? test : []),
     isFree
       ? `To make an SR on LUN ${extra_info.LUN}, on a host of the pool:`
       : `LUN ${extra_info.LUN} carries ${extra_info.carries}. An SR destroys that. To make one all the same:`,
     ...(secrets.length === 0 ? [] : ['(FILE is a file with nothing but the CHAP secret.)']),
     [
       "xe sr-create type=gfs2 shared=true name-label='iSCSI storage'",
-      ...deviceConfigWords({ ...configuration, ips: portalsOf(row), ...(isFree ? {} : { force: 'true' }) }),
+      ...deviceConfigWords({ ...place, ...(isFree ? {} : { force: 'true' }) }),
       ...secrets,
     ].join(' '),
   ];

@@ -12,6 +12,19 @@ const secrets = ['chappassword', 'incoming_chappassword'];
 /** Milliseconds for xapi. */
 const limit = 30_000;
 
+/** Reads the name of an SR of the pool, or a device-config. */
+export async function findDeviceConfig(
+  words: readonly string[],
+  readInput: Terminal['readInput'],
+): Promise<Configuration> {
+  const [first, ...others] = words;
+  if (first === undefined) throw new UsageError('an SR must be named, or a device-config');
+  // A device-config has at least two keys, and the name of an SR may have any character.
+  return others.length === 0
+    ? await askDeviceConfig(first)
+    : (await readDeviceConfig(words, readInput)).configuration;
+}
+
 /**
  * Reads words of the form KEY=VALUE, and the secrets from standard input.
  *
@@ -41,7 +54,7 @@ function readPairs(words: readonly string[]): Configuration {
 }
 
 /** Asks xapi for the device-config of an SR, by its name, its uuid or the beginning of that. */
-export async function askDeviceConfig(named: string): Promise<Configuration> {
+async function askDeviceConfig(named: string): Promise<Configuration> {
   const srs = await withPoolSrs(limit, (all) => all.filter(({ type }) => type === 'gfs2'));
   if (srs === undefined)
     throw new Error('xapi is not running on this host. Give the device-config of the SR as KEY=VALUE.');

@@ -8,7 +8,7 @@ import { readOptions } from '../command/options.ts';
 import type { Terminal } from '../text/terminal.ts';
 import { stoppedBySignals } from './background.ts';
 import { check } from './check.ts';
-import { askDeviceConfig, readDeviceConfig } from './device-config.ts';
+import { findDeviceConfig } from './device-config.ts';
 
 const dbg = 'gfs2-sr sr fsck';
 
@@ -16,7 +16,7 @@ const dbg = 'gfs2-sr sr fsck';
 export async function fsck(args: readonly string[], terminal: Terminal): Promise<void> {
   const { flags, words } = readOptions(args, [], ['yes', 'block', 'unblock']);
   if (flags.size > 1) throw new UsageError('--yes, --block and --unblock exclude each other');
-  const configuration = await findConfiguration(words, terminal);
+  const configuration = await findDeviceConfig(words, terminal.readInput);
   const provider = await loadProvider(checkTypedConfig(configuration).provider);
   if (provider.fsck === undefined) throw new UsageError('only an SR on a LUN has a gfs2');
   const filesystem = await provider.fsck(configuration);
@@ -29,15 +29,6 @@ export async function fsck(args: readonly string[], terminal: Terminal): Promise
       ? 'No host can attach the SR now. Unplug it or reset the hosts that still have it. Then run this command without --block.'
       : 'Hosts can attach the SR again.',
   );
-}
-
-async function findConfiguration(words: readonly string[], { readInput }: Terminal): Promise<Configuration> {
-  const [first, ...others] = words;
-  if (first === undefined) throw new UsageError('an SR must be named, or its device-config');
-  // A device-config has at least two keys, and the name of an SR may have any character.
-  return others.length === 0
-    ? await askDeviceConfig(first)
-    : (await readDeviceConfig(words, readInput)).configuration;
 }
 
 async function preview(filesystem: Fsck, output: FsckOutput, { print }: Terminal): Promise<void> {

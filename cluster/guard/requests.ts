@@ -44,6 +44,8 @@ export type Request =
   | { readonly call: 'confirm-off' }
   /** What the cluster waits for, in sentences. */
   | { readonly call: 'waits' }
+  /** Starts a worker for a process group on each host. */
+  | { readonly call: 'validate'; readonly group: string }
   /** Makes an invitation for another host. */
   | { readonly call: 'invite' }
   /** Removes this host from the cluster after its cluster has stopped. */

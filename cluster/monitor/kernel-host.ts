@@ -1,6 +1,7 @@
 /** Connects the monitor to its host: to corosync, dlm and the kernel's paths. */
 
 import { existsSync, readFileSync } from 'node:fs';
+import { startDetached } from '../../src/commands/detached-process.ts';
 import { hostPaths } from '../../src/host-paths.ts';
 import { log } from '../../src/posix/log.ts';
 import { readText } from '../../src/proc.ts';
@@ -43,6 +44,7 @@ export const kernelHost: Host = {
   // A path that is repaired by hand, or by the reboot of a switch, is back by then.
   storageTimeout: 120_000,
   tellFenced,
+  startValidation,
   isUndecided: async () => (await askDlm())?.isUndecided === true,
   hasLeftoverLocks,
   reset: resetHost,
@@ -71,6 +73,10 @@ function tellFenced(host: number): void {
   void sendAlert(host).catch(({ message }: Error) =>
     log('warning', `xapi was not told of the fence: ${message}`),
   );
+}
+
+async function startValidation(group: string): Promise<void> {
+  await startDetached('gfs2-sr-validate', [group], { output: process.stderr.fd, inherit: [] });
 }
 
 async function hasLeftoverLocks(): Promise<boolean> {

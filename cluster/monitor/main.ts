@@ -119,6 +119,7 @@ async function answer(
   if (request.call === 'release') await monitor.luns.release(request.scsiId);
   if (request.call === 'clear') await monitor.luns.clear(request.scsiId);
   if (request.call === 'fence') await monitor.fence(request.host);
+  if (request.call === 'validate') await monitor.validate(request.group);
   if (request.call === 'recount') await monitor.members.recount();
   if (request.call === 'leave') await monitor.members.leave();
   if (request.call === 'remove') await monitor.members.remove(request.host);

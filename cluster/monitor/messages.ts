@@ -12,6 +12,8 @@ export type Task =
   | { readonly register: string }
   /** Check if any host reaches a LUN. */
   | { readonly reach: string }
+  /** Start a worker of gfs2-sr pool validate, for a process group. */
+  | { readonly validate: string }
   | HaTask
   | StalemateTask
   | MembersTask;
@@ -63,6 +65,7 @@ function isTask(task: unknown): task is Task {
     ('fence' in task && typeof task.fence === 'number') ||
     ('register' in task && typeof task.register === 'string') ||
     ('reach' in task && typeof task.reach === 'string') ||
+    ('validate' in task && typeof task.validate === 'string') ||
     ('goesOn' in task && typeof task.goesOn === 'number') ||
     ('adopt' in task && typeof task.adopt === 'object') ||
     ('ha' in task && (task.ha === null || isHaState(task.ha))) ||

@@ -18,6 +18,8 @@ export interface Host extends MembersHost, StalemateHost, LunsHost, RingHost {
   askCluster(): Promise<ClusterFacts>;
   /** Sends an alert about a fenced host. */
   tellFenced(host: number): void;
+  /** Starts this host's worker of a validation. Fake hosts may lack it. */
+  startValidation?(group: string): Promise<void>;
 }
 
 /** Milliseconds between two tries to reach corosync. */
@@ -175,6 +177,11 @@ export class Monitor {
     this.#host.tellFenced(host);
   }
 
+  /** Asks all hosts to take part in a validation. */
+  async validate(group: string): Promise<void> {
+    await this.#contact.inTouch().peers.ask({ validate: group });
+  }
+
   /** Whether corosync had the hosts of its configuration when it was last asked. */
   #isInStep(): boolean {
     const running = (this.#contact.facts?.members ?? []).map(({ nodeId }) => nodeId);
@@ -208,12 +215,15 @@ export class Monitor {
     return this.#takeNote(task);
   }
 
-  async #takeNote(task: MembersTask | StalemateTask | HaTask): Promise<Outcome> {
+  async #takeNote(
+    task: MembersTask | StalemateTask | HaTask | { readonly validate: string },
+  ): Promise<Outcome> {
     try {
       const { facts } = this.#contact.inTouch();
       if ('goesOn' in task) await this.stalemate.handle(task, facts.nodeId);
       else if ('adopt' in task) await this.members.adopt(task.adopt, facts.nodeId);
       else if ('ha' in task) await this.#ha?.replica.receive(task);
+      else if ('validate' in task) await this.#host.startValidation?.(task.validate);
       else await this.#learn();
       return { done: [], failed: {} };
     } catch (error) {

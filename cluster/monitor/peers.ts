@@ -241,6 +241,7 @@ function failure(task: Task, why: string): PluginError {
     );
   }
   if ('reach' in task) return new PluginError('LunSilent', `No host reaches the LUN ${task.reach} (${why}).`);
+  if ('validate' in task) return new PluginError('HostFailed', `Not all hosts take part (${why}).`);
   if ('ha' in task)
     return new PluginError('HaNotShared', `Not all hosts have the state of high availability (${why}).`);
   if ('goesOn' in task)

@@ -111,6 +111,7 @@ export const oldTools: Readonly<Record<string, OldTool>> = {
       '-b --bytes -g --noheadings -r --raw -l --list -s --show -a --add -d --delete -u --update -t ' +
       '--type -n --nr -o --output -P --pairs -h --help -V --version -v --verbose',
   },
+  ping: { source: 'iputils 20160308, ping.c', options: '-M -W -c -i -n -q -s' },
   readlink: {
     source: 'coreutils 8.22, src/readlink.c',
     options:
@@ -172,7 +173,7 @@ export const optionalTools = [
 export const newTools: ReadonlySet<string> = new Set([
   ...['corosync-cfgtool', 'corosync-cmapctl', 'corosync-cpgtool', 'corosync-quorumtool'],
   ...['dlm_tool', 'gfs2_grow', 'fsck.gfs2', 'mkfs.gfs2'],
-  ...['qemu-storage-daemon', ...optionalTools],
+  ...['gfs2-sr-validate', 'qemu-storage-daemon', ...optionalTools],
 ]);
 
 /** What a unit file may say to systemd 219, by its sections (src/core/load-fragment-gperf.gperf.m4). */

@@ -27,6 +27,7 @@ import { failover } from './t-failover.ts';
 import { twoNetworks } from './u-networks.ts';
 import { ups } from './ups.ts';
 import { arrayFailover } from './v-array-failover.ts';
+import { validate } from './validate.ts';
 import { manyLosses } from './w-many-losses.ts';
 import { writeCache } from './write-cache.ts';
 import { hba } from './x-hba.ts';
@@ -66,4 +67,5 @@ export const catalogue: readonly Scenario[] = [
   nightly,
   writeCache,
   fsck,
+  validate,
 ];
