@@ -9,7 +9,7 @@
 ## make install   the plugins, below DESTDIR
 ## make package   what a bare dom0 installs, as .rpm, .deb and .tar.xz, in build/package
 ## make pool-test  install, guests and faults on a real POOL=ADDRESS, by ssh and xe: test/pool-test/README.md
-## make lab       the scenarios, or SCENARIO=b, in a lab of their own: up, run, down
+## make lab       the scenarios, or SCENARIO=share, in a lab of their own: up, run, down
 ## make lab-up    bring up the lab: an iSCSI target and LAB_HOSTS=3 hosts, as virtual machines
 ## make lab-ssh   a shell on HOST=host1 of the lab, or COMMAND=...
 ## make lab-down  take the lab down, to nothing

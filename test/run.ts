@@ -33,7 +33,7 @@ interface VitestReport {
 }
 
 /** The scenarios that no change may break, and that fit into CI's time where machines are emulated. */
-const scenarios = ['a', 'b'];
+const scenarios = ['probe', 'share'];
 
 /** How many lines of an error are repeated at the end; the whole of it stands above. */
 const messageLines = 20;

@@ -1,38 +1,39 @@
 /** All scenarios, in the order in which they run. */
-import { probe } from './a-probe.ts';
-import { share } from './b-share.ts';
-import { hammer } from './c-hammer.ts';
+
+import { adopt } from './adopt.ts';
+import { arrayFailover } from './array-failover.ts';
+import { attachAndDetach } from './attach.ts';
 import { coldStart } from './cold-start.ts';
-import { powerCut } from './d-power-cut.ts';
-import { targetAway } from './e-target-away.ts';
-import { grow } from './f-grow.ts';
+import { failover } from './failover.ts';
 import { fsck } from './fsck.ts';
-import { attachAndDetach } from './g-attach.ts';
-import { killBetweenSteps } from './h-kill.ts';
-import { powerOff } from './i-power-off.ts';
-import { images } from './j-images.ts';
-import { killImages } from './k-kill-images.ts';
-import { live } from './l-live.ts';
-import { xen } from './m-xen.ts';
-import { race } from './n-race.ts';
+import { full } from './full.ts';
+import { grow } from './grow.ts';
+import { habits } from './habits.ts';
+import { hammer } from './hammer.ts';
+import { hba } from './hba.ts';
+import { images } from './images.ts';
+import { joinAndLeave } from './join.ts';
+import { killImages } from './kill-images.ts';
+import { killBetweenSteps } from './kill-sr-calls.ts';
+import { live } from './live.ts';
+import { manyLosses } from './many-losses.ts';
+import { neighbours } from './neighbours.ts';
+import { twoNetworks } from './networks.ts';
 import { nightly } from './nightly.ts';
-import { full } from './o-full.ts';
-import { upgrade } from './p-upgrade.ts';
-import { storageFence } from './q-storage-fence.ts';
-import { joinAndLeave } from './r-join.ts';
-import { adopt } from './s-adopt.ts';
+import { powerCut } from './power-cut.ts';
+import { powerOff } from './power-off.ts';
+import { probe } from './probe.ts';
+import { race } from './race.ts';
 import type { Scenario } from './scenario.ts';
+import { share } from './share.ts';
+import { storageFence } from './storage-fence.ts';
 import { switchRestart } from './switch-restart.ts';
-import { failover } from './t-failover.ts';
-import { twoNetworks } from './u-networks.ts';
+import { targetAway } from './target-away.ts';
+import { upgrade } from './upgrade.ts';
 import { ups } from './ups.ts';
-import { arrayFailover } from './v-array-failover.ts';
 import { validate } from './validate.ts';
-import { manyLosses } from './w-many-losses.ts';
 import { writeCache } from './write-cache.ts';
-import { hba } from './x-hba.ts';
-import { habits } from './y-habits.ts';
-import { neighbours } from './z-neighbours.ts';
+import { xen } from './xen.ts';
 
 export const catalogue: readonly Scenario[] = [
   probe,

@@ -5,7 +5,7 @@ import { createVolume } from './support/temporary-sr.ts';
 import { checkWork } from './support/work.ts';
 
 export const coldStart: Scenario = {
-  letter: 'cold-start',
+  name: 'cold-start',
   title: 'all hosts lose their power, and one stays off',
   proves:
     'a majority attaches the SR with nothing typed, and finds all acknowledged blocks; the last host joins later',

@@ -13,7 +13,7 @@ import { checkWork, startWork, stopWork } from './support/work.ts';
 const lun: LunName = { target: 'pool', number: 1 };
 
 export const fsck: Scenario = {
-  letter: 'fsck',
+  name: 'fsck',
   title: 'damaged metadata makes gfs2 withdraw',
   proves:
     'the steps of the docs bring the SR back with its disks, wherever the repair dies; also after fsck.gfs2 was run by hand',

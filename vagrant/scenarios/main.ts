@@ -1,5 +1,5 @@
 /**
- * `node vagrant/scenarios/main.ts [LETTER...]`: brings the lab up, runs scenarios (all unless told) and takes it down.
+ * `node vagrant/scenarios/main.ts [NAME...]`: brings the lab up, runs scenarios (all unless told) and takes it down.
  * With `--here` it runs them in the lab that is up, and leaves that.
  *
  * LAB_HOSTS, LAB_BOX_EXTRA, LAB_KERNEL, LAB_KERNEL_HOSTS: as for lab-up; no more hosts than the scenarios need unless told.
@@ -47,8 +47,8 @@ async function main(scenarios: readonly Scenario[]): Promise<number> {
   }
   const failed = outcomes.filter(({ failure }) => failure !== undefined).length;
   print('');
-  for (const { letter, title, seconds, failure } of outcomes)
-    print(`${failure === undefined ? 'passed' : 'FAILED'}  ${letter}  ${title} (${seconds} s)`);
+  for (const { name, title, seconds, failure } of outcomes)
+    print(`${failure === undefined ? 'passed' : 'FAILED'}  ${name}  ${title} (${seconds} s)`);
   print(`${outcomes.length - failed} passed, ${failed} failed`);
   return failed === 0 ? 0 : 1;
 }
@@ -56,7 +56,7 @@ async function main(scenarios: readonly Scenario[]): Promise<number> {
 /** A lab that fails is built once more for the scenarios that have no outcome yet; one that failed has. */
 async function runTwiceIfNeeded(scenarios: readonly Scenario[], outcomes: Outcome[]): Promise<void> {
   const left = (): readonly Scenario[] =>
-    scenarios.filter(({ letter }) => !outcomes.some((outcome) => outcome.letter === letter));
+    scenarios.filter(({ name }) => !outcomes.some((outcome) => outcome.name === name));
   try {
     await runFromScratch(left(), outcomes);
   } catch (error) {
@@ -73,7 +73,7 @@ async function runHere(scenarios: readonly Scenario[], outcomes: Outcome[]): Pro
   const tooMuch = scenarios.find((scenario) => scenario.hosts > hosts.length);
   if (tooMuch !== undefined)
     throw new Error(
-      `Scenario ${tooMuch.letter} needs ${tooMuch.hosts} hosts, and this lab has ${hosts.length}.`,
+      `Scenario ${tooMuch.name} needs ${tooMuch.hosts} hosts, and this lab has ${hosts.length}.`,
     );
   try {
     await runScenarios(scenarios, { vagrant, hosts, signal, print, onOutcome: (one) => outcomes.push(one) });
@@ -124,13 +124,16 @@ async function runFromScratch(scenarios: readonly Scenario[], outcomes: Outcome[
 }
 
 function choose(words: readonly string[]): readonly Scenario[] {
-  const isKnown = (name: string): boolean => catalogue.some(({ letter }) => letter === name);
+  const isKnown = (word: string): boolean =>
+    catalogue.some(({ name, letter }) => word === name || word === letter);
   const wanted = words
     .flatMap((word) => word.split(/[\s,]+/))
     .flatMap((word) => (isKnown(word) ? [word] : [...word]));
   if (!wanted.every(isKnown))
     throw new Error(
-      `There is no scenario ${words.join(' ')}; there are ${catalogue.map(({ letter }) => letter).join(', ')}.`,
+      `There is no scenario ${words.join(' ')}; there are ${catalogue.map(({ name }) => name).join(', ')}.`,
     );
-  return wanted.length === 0 ? catalogue : catalogue.filter(({ letter }) => wanted.includes(letter));
+  return wanted.length === 0
+    ? catalogue
+    : catalogue.filter(({ name, letter = name }) => wanted.includes(name) || wanted.includes(letter));
 }

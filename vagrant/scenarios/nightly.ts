@@ -26,7 +26,7 @@ interface Vm {
 }
 
 export const nightly: Scenario = {
-  letter: 'nightly',
+  name: 'nightly',
   title: 'a guest trims, is backed up every night, and fills its SR',
   proves: `after ${nights} nights its images take at most 1.2 times its data; on the full SR it continues when a snapshot is destroyed; paused with a waiting discard, it is shut down while another VM starts`,
   hosts: 2,

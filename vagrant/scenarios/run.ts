@@ -14,6 +14,8 @@ export const logFolder = join(import.meta.dirname, '../../build/lab-logs');
 
 /** How a scenario ended. */
 export interface Outcome {
+  readonly name: string;
+  /** The name, if it has no letter. */
   readonly letter: string;
   readonly title: string;
   readonly seconds: number;
@@ -40,24 +42,25 @@ export async function runScenarios(scenarios: readonly Scenario[], options: RunO
   const { vagrant, hosts, signal, print, onOutcome } = options;
   for (const [index, scenario] of scenarios.entries()) {
     print('');
-    print(`scenario ${scenario.letter}: ${scenario.title}`);
+    print(`scenario ${scenario.name}: ${scenario.title}`);
     print(`  proves: ${scenario.proves}`);
     const started = performance.now();
     const ended = (failure?: string): Outcome => ({
-      letter: scenario.letter,
+      name: scenario.name,
+      letter: scenario.letter ?? scenario.name,
       title: scenario.title,
       seconds: Math.round((performance.now() - started) / 100) / 10,
       ...(failure === undefined ? {} : { failure }),
     });
     try {
-      const { letter, minutes = 60 } = scenario;
-      await withinMinutes(`Scenario ${letter}`, minutes, signal, () => runOne(scenario, options));
+      const { name, minutes = 60 } = scenario;
+      await withinMinutes(`Scenario ${name}`, minutes, signal, () => runOne(scenario, options));
       const outcome = ended();
       print(`  passed after ${outcome.seconds} s`);
       onOutcome(outcome);
     } catch (error) {
       signal.throwIfAborted();
-      const folder = await keepEvidence(vagrant, ['target', ...hosts], logFolder, scenario.letter);
+      const folder = await keepEvidence(vagrant, ['target', ...hosts], logFolder, scenario.name);
       const message = error instanceof Error ? error.message : String(error);
       print(`  FAILED after ${ended().seconds} s: ${message}`);
       if (error instanceof Error && error.stack !== undefined)

@@ -6,8 +6,10 @@ import type { Host } from './support/host.ts';
 
 /** A story that is told to a lab, and what it proves. */
 export interface Scenario {
-  /** One letter or a word, for `make lab SCENARIO=a`. */
-  readonly letter: string;
+  /** For `make lab SCENARIO=probe`. Its file has the same name. */
+  readonly name: string;
+  /** A second name, which scripts of users may have. */
+  readonly letter?: string;
   readonly title: string;
   /** What is true if it passes, for those who read the output. */
   readonly proves: string;

@@ -31,7 +31,7 @@ const isolation: Fault = {
 };
 
 export const switchRestart: Scenario = {
-  letter: 'switch-restart',
+  name: 'switch-restart',
   title: 'a switch restarts',
   proves:
     'gaps of 30 and 100 s under lock traffic reset no host, and lose no write; a host that alone loses both networks is fenced, and its return harms nobody',

@@ -8,7 +8,7 @@ import { checkWork, stopWork } from './support/work.ts';
 import { longestGap } from './support/writer.ts';
 
 export const ups: Scenario = {
-  letter: 'ups',
+  name: 'ups',
   title: 'the hosts shut down in turn, and start in another order',
   proves:
     'the remaining hosts write and get locks down to the last one, and a majority starts without the others; nothing is typed',

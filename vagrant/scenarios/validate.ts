@@ -9,7 +9,7 @@ import { temporarySr } from './support/temporary-sr.ts';
 const lun: LunName = { target: 'pool', number: 2 };
 
 export const validate: Scenario = {
-  letter: 'validate',
+  name: 'validate',
   title: 'gfs2-sr pool validate tests the hosts and the array',
   proves:
     'it passes on an empty LUN, cleans up also if it is killed, finds a wrong MTU, and only reads an SR',

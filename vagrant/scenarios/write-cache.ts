@@ -10,7 +10,7 @@ const lun: LunName = { target: 'pool', number: 1 };
 const losses = Number(process.env.LAB_LOSSES ?? 5);
 
 export const writeCache: Scenario = {
-  letter: 'write-cache',
+  name: 'write-cache',
   title: 'the hosts and an array with a write cache lose their power',
   proves:
     'all blocks that a qcow2 disk has flushed are there, and so is each change of the catalog; gfs2-sr warns of a raw disk',

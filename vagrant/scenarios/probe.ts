@@ -7,6 +7,7 @@ import { chapConfig, lunConfig, probeRows, targetConfig } from './support/sr.ts'
 const blank: LunName = { target: 'pool', number: 300 };
 
 export const probe: Scenario = {
+  name: 'probe',
   letter: 'a',
   title: 'probe an array',
   proves:

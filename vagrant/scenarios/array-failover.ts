@@ -13,6 +13,7 @@ import { checkBlocks, longestGap } from './support/writer.ts';
 const lun: LunName = { target: 'pool', number: 1 };
 
 export const arrayFailover: Scenario = {
+  name: 'array-failover',
   letter: 'v',
   title: 'the array goes on with its other controller',
   proves:

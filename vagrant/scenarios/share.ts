@@ -1,7 +1,7 @@
 import { strict as assert } from 'node:assert';
 import type { LunName } from '../lab/target.ts';
-import { probeFromOutside, probeUnderLoad } from './b-share/probes.ts';
 import type { Scenario } from './scenario.ts';
+import { probeFromOutside, probeUnderLoad } from './share/probes.ts';
 import { readDigest, type Written, writeData } from './support/data.ts';
 import { activate, attachSr, detachSr } from './support/sr.ts';
 import { createVolume, temporarySr } from './support/temporary-sr.ts';
@@ -12,6 +12,7 @@ const lun: LunName = { target: 'pool', number: 20 };
 const srName = 'the SR of scenario b';
 
 export const share: Scenario = {
+  name: 'share',
   letter: 'b',
   title: 'one SR on all hosts',
   proves:

@@ -12,6 +12,7 @@ import { type GuestDisk, GuestWriter, guestDisk, XenGuest } from './support/xen-
 const mebibyte = 1_048_576n;
 
 export const xen: Scenario = {
+  name: 'xen',
   letter: 'm',
   title: 'guests of a real hypervisor',
   proves:

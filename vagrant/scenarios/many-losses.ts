@@ -17,6 +17,7 @@ const readers = 2;
 const candidates = 8;
 
 export const manyLosses: Scenario = {
+  name: 'many-losses',
   letter: 'w',
   title: 'a host loses power several times',
   proves:

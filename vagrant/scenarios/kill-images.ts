@@ -1,8 +1,8 @@
 import { strict as assert } from 'node:assert';
 import type { LunName } from '../lab/target.ts';
-import { cases } from './k-kill-images/cases.ts';
-import { mergeCases } from './k-kill-images/merges.ts';
-import { Tree } from './k-kill-images/tree.ts';
+import { cases } from './kill-images/cases.ts';
+import { mergeCases } from './kill-images/merges.ts';
+import { Tree } from './kill-images/tree.ts';
 import type { Scenario } from './scenario.ts';
 import { callDies, commandDies, imageFaultPoints, putFaultPoints } from './support/fault-points.ts';
 import { attachSr } from './support/sr.ts';
@@ -13,6 +13,7 @@ const lun: LunName = { target: 'pool', number: 1 };
 const done = /\.(rows|rebased|removed(-\d+)?|grown)$/;
 
 export const killImages: Scenario = {
+  name: 'kill-images',
   letter: 'k',
   title: 'kill -9 between any two steps of what changes images',
   proves:

@@ -23,6 +23,7 @@ interface Written {
 }
 
 export const live: Scenario = {
+  name: 'live',
   letter: 'l',
   title: 'snapshots, merges and growth under a disk that is written',
   proves:

@@ -32,6 +32,7 @@ interface Filling {
 }
 
 export const full: Scenario = {
+  name: 'full',
   letter: 'o',
   title: 'an SR without room, with disks that are written on several hosts',
   proves:

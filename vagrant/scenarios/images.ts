@@ -1,8 +1,8 @@
 import { strict as assert } from 'node:assert';
 import type { LunName } from '../lab/target.ts';
-import { handOver } from './j-images/hand-over.ts';
-import { mergeThroughPowerCut } from './j-images/merge.ts';
-import { branchTogether } from './j-images/tree.ts';
+import { handOver } from './images/hand-over.ts';
+import { mergeThroughPowerCut } from './images/merge.ts';
+import { branchTogether } from './images/tree.ts';
 import type { Scenario } from './scenario.ts';
 import type { Host } from './support/host.ts';
 import { attachSr, detachSr, type Sr } from './support/sr.ts';
@@ -12,6 +12,7 @@ import { expectNoTraces } from './support/traces.ts';
 const lun: LunName = { target: 'pool', number: 1 };
 
 export const images: Scenario = {
+  name: 'images',
   letter: 'j',
   title: 'qcow2 disks, and snapshots, clones and merges by all hosts in one tree',
   proves:

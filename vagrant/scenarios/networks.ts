@@ -25,6 +25,7 @@ async function healBetween(one: Host, other: Host, network: (typeof networks)[nu
 }
 
 export const twoNetworks: Scenario = {
+  name: 'networks',
   letter: 'u',
   title: 'hosts with two networks lose one of them',
   proves:

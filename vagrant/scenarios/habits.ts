@@ -15,6 +15,7 @@ const outage = 150;
 const delay = 20;
 
 export const habits: Scenario = {
+  name: 'habits',
   letter: 'y',
   title: 'a clock steps, a watchdog is short, the array is away, and a host detaches',
   proves:

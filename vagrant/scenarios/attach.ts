@@ -1,11 +1,11 @@
 import type { LunName } from '../lab/target.ts';
-import { secretsOfTheTarget } from './g-attach/chap.ts';
-import { clusterRefusals } from './g-attach/cluster-refusals.ts';
-import { foreignFilesystems } from './g-attach/foreign-filesystems.ts';
-import { type KeptSr, keepData } from './g-attach/kept-sr.ts';
-import { lunsThatChange } from './g-attach/luns-that-change.ts';
-import { attachInEveryOrder, diskInTheWay, twiceAtOnce } from './g-attach/orders.ts';
-import { hostsThatStartAnew } from './g-attach/restarts.ts';
+import { secretsOfTheTarget } from './attach/chap.ts';
+import { clusterRefusals } from './attach/cluster-refusals.ts';
+import { foreignFilesystems } from './attach/foreign-filesystems.ts';
+import { type KeptSr, keepData } from './attach/kept-sr.ts';
+import { lunsThatChange } from './attach/luns-that-change.ts';
+import { attachInEveryOrder, diskInTheWay, twiceAtOnce } from './attach/orders.ts';
+import { hostsThatStartAnew } from './attach/restarts.ts';
 import type { Scenario } from './scenario.ts';
 import { temporarySr } from './support/temporary-sr.ts';
 import { expectNoTraces, forgetRecords } from './support/traces.ts';
@@ -13,6 +13,7 @@ import { expectNoTraces, forgetRecords } from './support/traces.ts';
 const lun: LunName = { target: 'pool', number: 1 };
 
 export const attachAndDetach: Scenario = {
+  name: 'attach',
   letter: 'g',
   title: 'attach and detach, whatever the order and whatever is in the way',
   proves:

@@ -13,6 +13,7 @@ import { checkBlocks, longestGap } from './support/writer.ts';
 const lun: LunName = { target: 'pool', number: 1 };
 
 export const joinAndLeave: Scenario = {
+  name: 'join',
   letter: 'r',
   title: 'hosts join a cluster and leave it while disks run',
   proves:

@@ -16,6 +16,7 @@ const otherLun: LunName = { target: 'pool', number: 2 };
 const more = 1024;
 
 export const hba: Scenario = {
+  name: 'hba',
   letter: 'x',
   title: 'an SR on a LUN that the hosts see already loses a host',
   proves:

@@ -1,8 +1,8 @@
 import { strict as assert } from 'node:assert';
 import type { LunName } from '../lab/target.ts';
-import { createdByAnother, lastPointsOfStates } from './h-kill/created-by-another.ts';
-import { inParallel, type Place, type Task } from './h-kill/place.ts';
-import { wholeLife } from './h-kill/whole-life.ts';
+import { createdByAnother, lastPointsOfStates } from './kill-sr-calls/created-by-another.ts';
+import { inParallel, type Place, type Task } from './kill-sr-calls/place.ts';
+import { wholeLife } from './kill-sr-calls/whole-life.ts';
 import type { Scenario } from './scenario.ts';
 import { faultPoints, putFaultPoints } from './support/fault-points.ts';
 import { expectNoTraces, forgetRecords } from './support/traces.ts';
@@ -13,6 +13,7 @@ const luns: readonly LunName[] = [
 ];
 
 export const killBetweenSteps: Scenario = {
+  name: 'kill-sr-calls',
   letter: 'h',
   title: 'kill -9 between any two steps of SR.create, SR.attach, SR.detach, SR.destroy and sr grow',
   proves:

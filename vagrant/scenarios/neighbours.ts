@@ -1,15 +1,16 @@
 import { strict as assert } from 'node:assert';
 import { InfrastructureError } from '../lib/index.ts';
+import { backUpBesideGuests } from './neighbours/backup.ts';
+import { joinThroughFirewall, lockThroughFirewall } from './neighbours/firewall.ts';
+import { hideDeviceOfSr, hideGuestDisks } from './neighbours/guest-disks.ts';
+import { quoteLog } from './neighbours/log.ts';
+import { shareTarget } from './neighbours/shared-target.ts';
 import type { Scenario, Stage } from './scenario.ts';
 import { attachSr, type ImageFormat, type Sr } from './support/sr.ts';
 import { temporarySr } from './support/temporary-sr.ts';
-import { backUpBesideGuests } from './z-neighbours/backup.ts';
-import { joinThroughFirewall, lockThroughFirewall } from './z-neighbours/firewall.ts';
-import { hideDeviceOfSr, hideGuestDisks } from './z-neighbours/guest-disks.ts';
-import { quoteLog } from './z-neighbours/log.ts';
-import { shareTarget } from './z-neighbours/shared-target.ts';
 
 export const neighbours: Scenario = {
+  name: 'neighbours',
   letter: 'z',
   title: 'the neighbours in dom0: xapi, LVM, udev, sm, the log and the firewall',
   proves:

@@ -11,6 +11,7 @@ import { checkBlocks, longestGap } from './support/writer.ts';
 const lun: LunName = { target: 'pool', number: 2 };
 
 export const adopt: Scenario = {
+  name: 'adopt',
   letter: 's',
   title: 'an SR whose cluster is gone',
   proves:

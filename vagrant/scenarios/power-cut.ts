@@ -29,6 +29,7 @@ interface Cut {
 }
 
 export const powerCut: Scenario = {
+  name: 'power-cut',
   letter: 'd',
   title: 'a host that writes loses its power',
   proves:

@@ -13,6 +13,7 @@ const lun: LunName = { target: 'pool', number: 1 };
 const installations = 10;
 
 export const upgrade: Scenario = {
+  name: 'upgrade',
   letter: 'p',
   title: 'the package is installed again and again under a disk that is written, and removed',
   proves: `a disk goes on while the same package is installed over itself ${installations} times, as an upgrade is, and each installation snapshots it and grows it; a host that needs the package keeps it, and from one that does not it goes without a trace`,

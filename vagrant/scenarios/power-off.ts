@@ -13,6 +13,7 @@ const lun: LunName = { target: 'pool', number: 1 };
 const work = 30;
 
 export const powerOff: Scenario = {
+  name: 'power-off',
   letter: 'i',
   title: 'all machines lose their power at once',
   proves:

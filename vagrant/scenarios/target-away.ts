@@ -44,6 +44,7 @@ interface Watch {
 }
 
 export const targetAway: Scenario = {
+  name: 'target-away',
   letter: 'e',
   title: 'the target goes away and comes back',
   proves:

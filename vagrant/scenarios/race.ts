@@ -29,6 +29,7 @@ const losses = [
 ] as const;
 
 export const race: Scenario = {
+  name: 'race',
   letter: 'n',
   title: 'all hosts want one disk',
   proves:

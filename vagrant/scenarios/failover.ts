@@ -8,6 +8,7 @@ const lun: LunName = { target: 'pool', number: 1 };
 const rounds = 10;
 
 export const failover: Scenario = {
+  name: 'failover',
   letter: 't',
   title: `${rounds} hosts are lost, one after the other`,
   proves: 'the disk of a lost host runs elsewhere each time, after about the same time',

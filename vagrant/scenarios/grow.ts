@@ -18,6 +18,7 @@ const more = 1024;
 const lostPortal = '10.90.2.210';
 
 export const grow: Scenario = {
+  name: 'grow',
   letter: 'f',
   title: 'a LUN grows on the array, and the SR with it',
   proves:

@@ -13,6 +13,7 @@ import { longestGap } from './support/writer.ts';
 const lun: LunName = { target: 'pool', number: 1 };
 
 export const storageFence: Scenario = {
+  name: 'storage-fence',
   letter: 'q',
   title: 'hosts without a fencing device lose each other',
   proves:

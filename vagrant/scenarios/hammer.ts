@@ -1,7 +1,7 @@
 import { strict as assert } from 'node:assert';
 import type { LunName } from '../lab/target.ts';
 import { tool } from '../lab/tool.ts';
-import { compareLocks } from './c-hammer/locks.ts';
+import { compareLocks } from './hammer/locks.ts';
 import type { HammerOrder, HammerReport, KnownVolume } from './on-host/hammer.ts';
 import type { Scenario } from './scenario.ts';
 import type { Host } from './support/host.ts';
@@ -22,6 +22,7 @@ interface Result {
 }
 
 export const hammer: Scenario = {
+  name: 'hammer',
   letter: 'c',
   title: 'all hosts hammer the catalog',
   proves:
