@@ -85,12 +85,12 @@
       "product_prefix": "",
       "product_dir": "<(PRODUCT_DIR)",
       "sources": [
-        "datapath/wait-for-space/calls.cc",
-        "datapath/wait-for-space/early-release.cc",
-        "datapath/wait-for-space/hang-up.cc",
-        "datapath/wait-for-space/native-io.cc",
-        "datapath/wait-for-space/silent-servers.cc",
-        "datapath/wait-for-space/waiting.cc"
+        "datapath/preloaded/calls.cc",
+        "datapath/preloaded/early-release.cc",
+        "datapath/preloaded/hang-up.cc",
+        "datapath/preloaded/native-io.cc",
+        "datapath/preloaded/silent-servers.cc",
+        "datapath/preloaded/waiting.cc"
       ],
       "cflags": ["-Wall", "-Wextra", "-Werror", "-fvisibility=hidden"],
       "ldflags": ["-nodefaultlibs", "-Wl,--no-as-needed"],

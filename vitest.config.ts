@@ -4,7 +4,7 @@ import { LongestFirst } from './test/support/sequencer.ts';
 
 /** These tests set environment variables. Modules of the product read them only once, so each file needs a process of its own. */
 const alone = [
-  'volume/{health/write-cache,xcp-rrdd/files}.test.ts',
+  'volume/{health/write-cache,metrics/xcp-rrdd/files}.test.ts',
   'test/cluster/{requests,thin-array}.test.ts',
   'test/datapath/{closing,drain,full-storage,iscsi,qcow2-volumes}.test.ts',
   'test/dom0/old-kernel.test.ts',

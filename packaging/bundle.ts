@@ -24,7 +24,7 @@ const apart: readonly { readonly module: string; readonly out: string }[] = [
   { module: 'volume/calls/plugin-diagnostics.ts', out: 'diagnostics' },
   { module: 'volume/calls/sr-probe.ts', out: 'probe' },
   { module: 'volume/providers/iscsi/probe.ts', out: 'array' },
-  { module: 'volume/reset-on-boot/boot.ts', out: 'reset-on-boot' },
+  { module: 'volume/activation/reset-on-boot.ts', out: 'reset-on-boot' },
   { module: 'volume/health/health-watcher.ts', out: 'health-watcher' },
   { module: 'volume/providers/iscsi/userspace.ts', out: 'userspace' },
   { module: 'scsi/sessions/index.ts', out: 'initiator' },

@@ -35,7 +35,7 @@ const limit = 30_000;
 type Arguments = Readonly<Record<string, string>>;
 
 const calls: { readonly [Name in keyof HostCalls]: (args: Arguments) => Promise<HostCalls[Name]> } = {
-  grow: async (args) => await (await import('../../volume/growth/other-host.ts')).answerGrowth(args),
+  grow: async (args) => await (await import('../../volume/volumes/grow-on-host.ts')).answerGrowth(args),
   async look() {
     const findings = await findIssues();
     return {

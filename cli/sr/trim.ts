@@ -1,7 +1,7 @@
 import { formatSize } from '../../src/size.ts';
 import { isKind } from '../../src/smapi/errors.ts';
+import { trimSr } from '../../volume/space/trim.ts';
 import { backgroundTasks } from '../../volume/tasks/background.ts';
-import { trimSr } from '../../volume/trim/trim.ts';
 import type { Terminal } from '../text/terminal.ts';
 import { readBackgroundArguments, workFor } from './background.ts';
 

@@ -64,7 +64,10 @@ export function findSinglePoints(
 ): readonly Verdict[] {
   const hosts = [...connections.keys()];
   const those = (has: (connection: Connection, host: Tester) => boolean): string =>
-    [...connections].flatMap(([host, connection]) => (has(connection, host) ? [host.name] : [])).join(', ');
+    [...connections]
+      .flatMap(([host, connection]) => (has(connection, host) ? [host.name] : []))
+      .sort()
+      .join(', ');
   const interfacesOf = ({ name }: Tester): number =>
     new Set(hops.flatMap(({ from, route }) => (from === name ? [route.interface] : []))).size;
   const cases = [

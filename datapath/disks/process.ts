@@ -106,7 +106,7 @@ export function removeProcessFiles(key: string): void {
   rmSync(processPaths(key).folder, { recursive: true, force: true });
 }
 
-/** Whether a process has released its locks at its exit; see wait-for-space/early-release.cc. */
+/** Whether a process has released its locks at its exit; see preloaded/early-release.cc. */
 function hasReleasedLocks(key: string): boolean {
   return (statSync(processPaths(key).alive, { throwIfNoEntry: false })?.size ?? 0) > 0;
 }

@@ -4,8 +4,8 @@ import { type ActivationRecord, listRecords } from '../disks/activation-state.ts
 import { isGuest } from '../disks/domains.ts';
 import type { DiskDriver, Pausing } from '../disks/driver.ts';
 import { isProcessOf } from '../disks/process.ts';
+import { hasWaitingWrites } from '../preloaded/library.ts';
 import { schemes } from '../schemes/index.ts';
-import { hasWaitingWrites } from '../wait-for-space/library.ts';
 
 /** A disk that its process serves for writing, or will serve. */
 export interface WrittenDisk {

@@ -1,7 +1,7 @@
 import { NumberedError, PluginError } from '../../src/smapi/errors.ts';
 import { giveUpMirrors, isMirrored } from '../disks/copies.ts';
 import type { RunningDisk } from '../disks/running-disk.ts';
-import { hasWaitingWrites } from '../wait-for-space/library.ts';
+import { hasWaitingWrites } from '../preloaded/library.ts';
 import { describeCorruption } from './corruption.ts';
 import { type LiveDisk, withLiveDisk } from './live-disk.ts';
 import { growDisk } from './live-resize.ts';

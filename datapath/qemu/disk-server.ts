@@ -14,7 +14,7 @@ import { findProcess, isProcessOf, removeProcessFiles, waitForExit } from '../di
 import { hasNbdDevices, isNbdLoaded, type NbdServer, prepareNbdDevices } from '../nbd/device.ts';
 import { connectDevice, cutDevice, devicePath, disconnectDevice, hasItsDevice } from '../nbd/disk-device.ts';
 import { addDevice, type DeviceRecord, removeDevices } from '../nbd/recorded-device.ts';
-import { requireWritten } from '../wait-for-space/last-writes.ts';
+import { requireWritten } from '../preloaded/last-writes.ts';
 import { diskNode } from './block-nodes.ts';
 import { beginCopy, cancelCopy, endCopies, pollCopy } from './copy-job.ts';
 import { hangUp, hasHungUp } from './hang-up.ts';

@@ -1,4 +1,4 @@
-/** Makes a disk's process end the connections of its clients; see wait-for-space/hang-up.cc. */
+/** Makes a disk's process end the connections of its clients; see preloaded/hang-up.cc. */
 import { closeSync, constants, existsSync, openSync } from 'node:fs';
 import { processPaths } from '../disks/paths.ts';
 

@@ -8,7 +8,7 @@ import { processState } from '../../src/proc.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
 import { processPaths } from '../disks/paths.ts';
 import { isProcessOf, signalProcess } from '../disks/process.ts';
-import { hasWaitingWrites } from '../wait-for-space/library.ts';
+import { hasWaitingWrites } from '../preloaded/library.ts';
 import { frontObject, frontOptions } from './block-nodes.ts';
 import { hasFront, topNode } from './graph.ts';
 import type { ServedDisk } from './live-disk.ts';

@@ -18,8 +18,8 @@ import { type ProcessPaths, processPaths } from '../disks/paths.ts';
 import { killProcess, signalProcess, waitForExit } from '../disks/process.ts';
 import { moveDiskToScope } from '../disks/scope.ts';
 import type { LockedChain } from '../images/chain.ts';
-import { stillWaiting } from '../wait-for-space/last-writes.ts';
-import { hasWaitingWrites, releaseEarly, waitForSpace } from '../wait-for-space/library.ts';
+import { stillWaiting } from '../preloaded/last-writes.ts';
+import { hasWaitingWrites, releaseEarly, waitForSpace } from '../preloaded/library.ts';
 import {
   type BlockNode,
   blockNodes,

@@ -17,7 +17,7 @@ import { tolerate } from '../disks/lossy.ts';
 import { findProcess, killProcess, waitForExit } from '../disks/process.ts';
 import { moveDiskToScope } from '../disks/scope.ts';
 import type { LockedChain } from '../images/chain.ts';
-import { waitForSpace } from '../wait-for-space/library.ts';
+import { waitForSpace } from '../preloaded/library.ts';
 import { nbdSocket, programOf, readAnswer, removeOwnFiles, type TapdiskName, tapdiskPaths } from './paths.ts';
 import { pauseByTapCtl, requireTapCtl, TapCtlError, tapCtl } from './tap-ctl.ts';
 

@@ -17,6 +17,7 @@ import {
   republishDevice,
 } from '../nbd/disk-device.ts';
 import { addDevice, type DeviceRecord, removeDevices } from '../nbd/recorded-device.ts';
+import { requireWritten } from '../preloaded/last-writes.ts';
 import { controlTapdisk } from '../tapdisk/control.ts';
 import { connectionSocket, diskStatistics, tapdiskPaths } from '../tapdisk/paths.ts';
 import { isPausedForSpace, pauseForSpace, resumeTapdisk } from '../tapdisk/pausing.ts';
@@ -31,7 +32,6 @@ import {
 import { hasTapCtl, requireTapCtl } from '../tapdisk/tap-ctl.ts';
 import { isTapbackRunning } from '../tapdisk/tapback.ts';
 import { stopWriter } from '../tapdisk/writer.ts';
-import { requireWritten } from '../wait-for-space/last-writes.ts';
 import { exportName, listImplementations, needsBlockDevice } from './implementations.ts';
 
 /** If this file exists, libvhd of blktap writes images with O_DSYNC. */

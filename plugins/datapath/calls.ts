@@ -35,7 +35,7 @@ function callsOf<R extends ActivationRecord, Server>(scheme: Scheme, driver: Dis
 
     /** A VM starts. If the disk is not persistent, the VM writes to a new clone of it. */
     'Datapath.open': async () => {
-      const { beginBoot } = await import('../../volume/reset-on-boot/boot.ts');
+      const { beginBoot } = await import('../../volume/activation/reset-on-boot.ts');
       return async ({ uri, persistent }) => {
         const disk = parseDisk(driver, uri);
         await driver.check(disk);
@@ -73,7 +73,7 @@ function callsOf<R extends ActivationRecord, Server>(scheme: Scheme, driver: Dis
     },
     /** The VM is off. Destroys the clone of a disk that is not persistent. */
     'Datapath.close': async () => {
-      const { endBoot } = await import('../../volume/reset-on-boot/boot.ts');
+      const { endBoot } = await import('../../volume/activation/reset-on-boot.ts');
       return async ({ uri }) => await endBoot(parseDisk(driver, uri));
     },
 
@@ -138,7 +138,7 @@ function activate(scheme: Scheme, mode: ActivationMode): NonNullable<Plugin['Dat
         if (move === undefined) await finishMove(driver, disk, domain);
         await activateDisk(driver, disk, domain, mode);
         if (move !== undefined && isCopy(domain) && mode === 'read-write') {
-          const { recordCopied } = await import('../../volume/moves/halves.ts');
+          const { recordCopied } = await import('../../volume/activation/move-halves.ts');
           await recordCopied(disk, move);
         }
       });
@@ -165,7 +165,7 @@ async function finishMove<R extends ActivationRecord, Server>(
     await releaseFromMoves(driver, disk);
   }
   if (disk.move !== undefined) {
-    const { completeDisk } = await import('../../volume/moves/halves.ts');
+    const { completeDisk } = await import('../../volume/activation/move-halves.ts');
     await completeDisk(disk, disk.move);
   }
 }
@@ -180,7 +180,7 @@ function importActivate<R extends ActivationRecord, Server>(
       const disk = parseDisk(driver, uri);
       const move = moveOf(domain);
       if (move !== undefined) {
-        const { recordWritten } = await import('../../volume/moves/halves.ts');
+        const { recordWritten } = await import('../../volume/activation/move-halves.ts');
         await recordWritten(disk, move);
       }
       return await openToConnection(driver, disk);

@@ -73,6 +73,10 @@ export const volumesErrors = {
     cause: 'A sharable disk has no snapshots, and cannot grow while it runs.',
     fix: 'Stop its use on all hosts, or use a disk that is not sharable.',
   },
+  TreeInvalid: {
+    cause: 'A change would have broken a rule of the tree of images.',
+    fix: 'Run `gfs2-sr sr check SR`, and report it with `gfs2-sr diagnostics`.',
+  },
   VolumeInUse: {
     code: 'VDI_IN_USE',
     cause: 'The disk is used on the host that the sentence names.',

@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { waitForSpace } from '../../datapath/wait-for-space/library.ts';
+import { waitForSpace } from '../../datapath/preloaded/library.ts';
 import { mountOf } from '../../src/mounts.ts';
 import { fill } from '../support/disk.ts';
 import { programFile } from '../support/installation.ts';

@@ -5,7 +5,7 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, it, vi } from 'vitest';
-import { hasWaitingWrites, waitForSpace } from '../../datapath/wait-for-space/library.ts';
+import { hasWaitingWrites, waitForSpace } from '../../datapath/preloaded/library.ts';
 import { FakeFilesystem } from '../support/fake-filesystem.ts';
 import { entryFile } from '../support/installation.ts';
 import { mountSmallStorage, type SmallStorage } from '../support/small-storage.ts';

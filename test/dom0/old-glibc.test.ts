@@ -4,7 +4,7 @@ import { globSync, readFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { unitFiles } from '../../cluster/unit-files.ts';
-import { waitForSpace } from '../../datapath/wait-for-space/library.ts';
+import { waitForSpace } from '../../datapath/preloaded/library.ts';
 import { installedRoot } from '../support/installation.ts';
 
 const program = join(installedRoot, 'usr/libexec/gfs2-iscsi-sr');

@@ -1,7 +1,7 @@
 import type { Handler } from '../../src/smapi/interface.ts';
 import { getAttached } from '../attached/attached.ts';
-import { growHere } from '../growth/here.ts';
 import { VolumeInUseElsewhere } from '../images/lock.ts';
+import { growHere } from '../volumes/grow-here.ts';
 
 /**
  * Volume.resize: grows a volume to at least `new_size` bytes. The new part reads as zeros. The disk may run on any
@@ -15,7 +15,7 @@ export const resize: Handler<'Volume.resize'> = async ({ sr, key, new_size }) =>
     await growHere(attached, key, new_size);
   } catch (error) {
     if (!(error instanceof VolumeInUseElsewhere)) throw error;
-    const { growOnHost } = await import('../growth/other-host.ts');
+    const { growOnHost } = await import('../volumes/grow-on-host.ts');
     await growOnHost(error.host, attached, key, new_size);
   }
 };

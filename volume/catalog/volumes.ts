@@ -96,6 +96,10 @@ export function findVolume(database: CatalogReader, key: string): VolumeRow | un
   return select(database, 'key = ?', key)[0];
 }
 
+export function hasVolumeOn(database: CatalogReader, image: string): boolean {
+  return database.prepare('SELECT 1 FROM volumes WHERE image = ? LIMIT 1').get(image) !== undefined;
+}
+
 /** Finds the volume that can write to an image. */
 export function findWriter(database: CatalogReader, image: string): VolumeRow | undefined {
   return select(database, 'images.uuid = ? AND read_write = 1', image)[0];

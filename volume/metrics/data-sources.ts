@@ -1,6 +1,7 @@
 /** Converts metrics to the data sources of xapi's clients. See docs/monitoring.md. */
-import type { DataSource } from '../xcp-rrdd/data-sources.ts';
+
 import type { Load, SrLoad } from './load.ts';
+import type { DataSource } from './xcp-rrdd/data-sources.ts';
 
 const MiB = 2 ** 20;
 /** xapi's unit for latencies is the microsecond. */

@@ -11,14 +11,14 @@ import { posix } from '../../src/posix/index.ts';
 import { log, logFor } from '../../src/posix/log.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
 import { findAttached, listAttached } from '../attached/attached.ts';
-import { formatDataSources } from '../xcp-rrdd/data-sources.ts';
-import { keepMetricsOf, writeMetrics } from '../xcp-rrdd/files.ts';
 import { collectMetrics, type Metrics } from './collect.ts';
 import { toDataSources } from './data-sources.ts';
 import { Guests } from './guests.ts';
 import { loadBetween } from './load.ts';
 import { formatMetrics } from './prometheus.ts';
 import { XapiUsage } from './xapi-usage.ts';
+import { formatDataSources } from './xcp-rrdd/data-sources.ts';
+import { keepMetricsOf, writeMetrics } from './xcp-rrdd/files.ts';
 
 /** Milliseconds between two updates. xcp-rrdd reads every 5 s, and pauses for a file without new values. */
 const interval = 4_000;

@@ -33,6 +33,7 @@ import { markFrozen, removeImageFile } from '../images/files.ts';
 import { srImage } from '../images/lock.ts';
 import { imageFile } from '../layout/sr-folder.ts';
 import { backingOn, setBacking } from './backing.ts';
+import { assertMerged } from './invariants.ts';
 import { stopAt } from './merge-fault-points.ts';
 
 /** Whether the file of the parent can replace the file of the child. */
@@ -46,6 +47,7 @@ export function canReplaceChild(folder: string, { parent, child }: MergeImages):
  * change. The caller holds the locks of both images.
  */
 export function replaceChild(database: CatalogWriter, folder: string, images: MergeImages): void {
+  assertMerged(database, images);
   inTransaction(database, () =>
     markSwitching(database, { parent: images.parent.uuid, child: images.child.uuid }),
   );
@@ -140,6 +142,7 @@ export async function moveToParent(
   inherit: Inherited,
   { parent, child }: MergeImages,
 ): Promise<void> {
+  assertMerged(database, { parent, child });
   const children = listChildren(database, child.uuid);
   // Freeze the child, because a process may still open it by its old URI.
   inTransaction(database, () => addIntent(database, child));

@@ -29,6 +29,7 @@ import type { ImageLocks } from '../images/lock.ts';
 import { imageFile } from '../layout/sr-folder.ts';
 import { backingOn, setBacking } from './backing.ts';
 import { type ImageCall, stopAt } from './fault-points.ts';
+import { assertPlaced } from './invariants.ts';
 
 /** A change of images and of the volumes that use them. */
 export interface TreeChange {
@@ -147,6 +148,7 @@ async function prepareAndCommit(
     }
     change.rows();
     for (const { image, parent } of change.rebases ?? []) setParent(database, image.uuid, parent.uuid);
+    for (const { uuid } of [...makes, ...rebased]) assertPlaced(database, uuid);
     for (const image of [...touched, ...(change.adopts ?? [])]) {
       writeVolumeAttribute(imageFile(folder, image), findVolumeAttribute(database, image.uuid));
     }

@@ -4,7 +4,7 @@
 
 /** The type of the disk, such as `system`. */
 export const typeKey = 'vdi-type';
-/** The clone on which the VM runs, if the disk resets at boot; see volume/reset-on-boot. */
+/** The clone on which the VM runs, if the disk resets at boot; see activation/reset-on-boot.ts. */
 export const cloneKey = 'clone-on-boot';
 /** The content id; see content-id.ts. */
 export const contentKey = 'content_id';

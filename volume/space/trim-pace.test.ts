@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { isOverloaded, latency, pauseAfter } from './pace.ts';
+import { isOverloaded, latency, pauseAfter } from './trim-pace.ts';
 
 const idle = { requests: 100, milliseconds: 500, underWay: 0 };
 

@@ -5,8 +5,8 @@ import { PluginError } from '../../src/smapi/errors.ts';
 import type { AttachedSr } from '../attached/attached.ts';
 import { loadProvider } from '../providers/index.ts';
 import { type BlockDevice, findBlockDevice } from './block-device.ts';
-import { isOverloaded, latency, pauseAfter } from './pace.ts';
-import { takeTurn } from './turn.ts';
+import { isOverloaded, latency, pauseAfter } from './trim-pace.ts';
+import { takeTurn } from './trim-turn.ts';
 
 /** Options of a run. */
 export interface TrimOptions {

@@ -9,8 +9,8 @@ import { messageOf } from '../../src/text/error-message.ts';
 import { withXenApi, type XenApi, XenApiError } from '../../src/xen-api.ts';
 import { type AttachedSr, getAttached } from '../attached/attached.ts';
 import { readCatalog } from '../store/catalog.ts';
-import { getVolume } from '../volumes/base.ts';
-import { growHere } from './here.ts';
+import { getVolume } from './base.ts';
+import { growHere } from './grow-here.ts';
 
 /** Milliseconds. The other host may wait 60 s for the catalog, 30 s for the disk and 30 s for its process. */
 const limit = 150_000;

@@ -13,11 +13,11 @@ import {
   type Stats,
   writeSync,
 } from 'node:fs';
-import { writeFileAtomically } from '../../src/atomic-file.ts';
-import { hostPaths } from '../../src/host-paths.ts';
-import { findIntruder, requireOwnFolder } from '../../src/own-folder.ts';
-import { listFolder } from '../../src/proc.ts';
-import { isUuid } from '../../src/uuid.ts';
+import { writeFileAtomically } from '../../../src/atomic-file.ts';
+import { hostPaths } from '../../../src/host-paths.ts';
+import { findIntruder, requireOwnFolder } from '../../../src/own-folder.ts';
+import { listFolder } from '../../../src/proc.ts';
+import { isUuid } from '../../../src/uuid.ts';
 
 const prefix = 'gfs2-sr-';
 /** The smallest size of a file in bytes. Many disks need more. */

@@ -12,10 +12,10 @@ import { ImageLocks } from '../images/lock.ts';
 import { imageFile } from '../layout/sr-folder.ts';
 import { changeCatalog } from '../store/catalog.ts';
 import { stopAt } from '../trees/fault-points.ts';
-import { getVolume, requireWritable } from '../volumes/base.ts';
-import { findBootClone } from '../volumes/boot-clone.ts';
-import { growRunning, hasSize } from '../volumes/running.ts';
-import { roundSize } from '../volumes/size.ts';
+import { getVolume, requireWritable } from './base.ts';
+import { findBootClone } from './boot-clone.ts';
+import { growRunning, hasSize } from './running.ts';
+import { roundSize } from './size.ts';
 
 /**
  * Grows a volume whose disk is stopped or runs on this host.

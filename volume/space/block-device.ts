@@ -1,7 +1,7 @@
 /** Reads data about the block device of an SR from sysfs, without access to the device. */
 import { existsSync, readFileSync } from 'node:fs';
 import { hostPaths } from '../../src/host-paths.ts';
-import type { Statistics } from './pace.ts';
+import type { Statistics } from './trim-pace.ts';
 
 /** A disk, a partition or a multipath device. */
 export interface BlockDevice {
