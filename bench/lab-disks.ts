@@ -46,7 +46,7 @@ export async function benchLabDisks(): Promise<Readonly<Record<string, RateCompa
     await runScenarios(
       [
         {
-          letter: 'disks',
+          name: 'disks',
           title: 'disks beside the bare LUN',
           proves: 'nothing: it measures',
           hosts: 1,
