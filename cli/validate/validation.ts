@@ -188,7 +188,8 @@ function judgeSights(sights: readonly (Sight & { readonly name: string })[]): re
   const different = sights.find(
     ({ scsiId, size, kind }) => scsiId !== first.scsiId || size !== first.size || kind !== first.kind,
   );
-  const obstacle = sights.find((sight) => sight.obstacle !== undefined);
+  // The registrations of an SR's own hosts are an obstacle only to a new SR.
+  const obstacle = sights.find((sight) => sight.kind === 'blank' && sight.obstacle !== undefined);
   if (namesakes.length > 0)
     return [
       failed(

@@ -164,7 +164,7 @@ it.each<[string, Partial<Sight>, Partial<Route>, RegExp]>([
     { carriesMtu: false },
     /^storage-network: host1 has the MTU 9000 on eth0, and packets of that size do not reach 192/m,
   ],
-  ['an SR', { kind: 'sr' }, {}, /^$/],
+  ['an SR', { kind: 'sr', obstacle: 'it is in use' }, {}, /^$/],
 ])('changes nothing on a LUN with %s', async (_, sight, route, failures) => {
   const { lun, hosts } = fakePool(undefined, sight, route);
   lun.takesWrite = () => expect.unreachable();

@@ -93,12 +93,15 @@ async function inspect(path: string, use: LunUse | undefined): Promise<StorageSt
     const { unreachableSince: _, ...rest } = use;
     noteLunUse(since === undefined ? rest : { ...rest, unreachableSince: since });
   }
+  // A withdrawn filesystem has left its lockspace, so slow questions to the daemons would explain nothing.
+  const withdrawn = isWithdrawn(use.lockTable) === true;
   return {
     mounted,
-    withdrawn: isWithdrawn(use.lockTable) === true,
-    waits: mounted
-      ? (explainRefusal(mount.device, use.uuid) ?? (await explainWait(use.lockTable)))
-      : undefined,
+    withdrawn,
+    waits:
+      mounted && !withdrawn
+        ? (explainRefusal(mount.device, use.uuid) ?? (await explainWait(use.lockTable)))
+        : undefined,
     paths,
     unreachableSince: since === undefined ? undefined : `${new Date(since).toISOString().slice(0, 19)}Z`,
   };
