@@ -39,7 +39,7 @@ export async function importDisks(args: readonly string[], terminal: Terminal): 
   else for (const line of formatTable(columns, disks, terminal)) print(line);
   if (!flags.has('yes')) {
     for (const obstacle of obstacles) print(obstacle);
-    if (toImport.length > 0) print('Nothing was done. With --yes, what is ready is imported.');
+    if (toImport.length > 0) print('Nothing was done. Add --yes to import the disks that are ready.');
     return;
   }
   if (obstacles.length > 0) throw new Error(obstacles.join(' '));
