@@ -3,6 +3,8 @@ import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { long } from '../support/long.ts';
 import { runProcess } from '../support/xapi.ts';
+import { cases } from './simulation/cases.ts';
+import { rareCases } from './simulation/rare-cases.ts';
 import { rules } from './simulation/rules.ts';
 
 async function simulate(...words: readonly string[]): Promise<string> {
@@ -18,9 +20,15 @@ it('simulated pools of 2 and 4 hosts survive the events of ordinary days', async
   expect(await simulate('--cases', '--hosts', '2,4')).toBe('49 pools, 0 failed\n');
 });
 
-it.for(['3', '5', '16'])('so do pools of %s hosts', long, async (hosts) => {
-  expect(await simulate('--cases', '--hosts', hosts)).toBe('27 pools, 0 failed\n');
-});
+// A pool of 16 hosts takes seconds, so each case has the time of a test for itself.
+it.for(Object.keys({ ...cases, ...rareCases }))(
+  'so do pools of 3, 5 and 16 hosts: %s',
+  long,
+  async (name) => {
+    // Some cases apply only with high availability, or only without it.
+    expect(await simulate('--cases', '--hosts', '3,5,16', name)).toMatch(/^[36] pools, 0 failed\n$/);
+  },
+);
 
 it('the simulation fails with the monitor of a version that has no heartbeats', async () => {
   expect(await simulate('--cases', '--hosts', '3', '--released', 'cluster switch')).toContain(
