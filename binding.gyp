@@ -86,6 +86,7 @@
       "product_dir": "<(PRODUCT_DIR)",
       "sources": [
         "datapath/preloaded/calls.cc",
+        "datapath/preloaded/disk-limits.cc",
         "datapath/preloaded/early-release.cc",
         "datapath/preloaded/hang-up.cc",
         "datapath/preloaded/native-io.cc",

@@ -289,7 +289,12 @@ export const commands: Readonly<Record<string, Command>> = {
   'vm drain': {
     usage: 'VM',
     summary: 'Pause a VM, and end the requests of its disks. xenopsd runs it before it forces a VM off.',
-    run: async (args) => (await import('./vm/drain.ts')).drain(args),
+    run: async (args) => (await import('./vm/hooks.ts')).drain(args),
+  },
+  'vm unlimit': {
+    usage: 'VM',
+    summary: "Lift the limits of a VM's disks for an hour. xenopsd runs it before a migration or a suspend.",
+    run: async (args) => (await import('./vm/hooks.ts')).unlimit(args),
   },
   'volume ls': {
     usage: '[SR] [--json]',
@@ -309,6 +314,19 @@ export const commands: Readonly<Record<string, Command>> = {
       'A snapshot is below its disk, and a clone below its snapshot. Disks that share data of a destroyed volume are below a base.',
     ],
     run: async (args, terminal) => (await import('./volume/tree.ts')).tree(args, terminal),
+  },
+  'volume limit': {
+    usage: 'VOLUME [--requests NUMBER] [--bytes SIZE] [--json]',
+    summary: 'Show or set the limits of a disk, also while its VM runs',
+    options: {
+      '--requests': 'The most requests a second: 10 or more, or none',
+      '--bytes': 'The most bytes a second: 1MiB or more, or none',
+      ...json,
+    },
+    details: [
+      'VOLUME is the uuid of the disk, as xe vdi-list shows it. Reads and writes count together. A limit that is not named stays.',
+    ],
+    run: async (args, terminal) => (await import('./volume/limit.ts')).limit(args, terminal),
   },
   'volume release': {
     usage: 'VOLUME',

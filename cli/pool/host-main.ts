@@ -36,6 +36,7 @@ type Arguments = Readonly<Record<string, string>>;
 
 const calls: { readonly [Name in keyof HostCalls]: (args: Arguments) => Promise<HostCalls[Name]> } = {
   grow: async (args) => await (await import('../../volume/volumes/grow-on-host.ts')).answerGrowth(args),
+  limit: async (args) => await (await import('../../volume/volumes/limits.ts')).answerLimits(args),
   async look() {
     const findings = await findIssues();
     return {

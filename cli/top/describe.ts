@@ -3,6 +3,7 @@ import { isDom0 } from '../../datapath/running/index.ts';
 import { formatSize } from '../../src/size.ts';
 import type { JsonObject } from '../../src/smapi/json.ts';
 import type { DiskLoad, Load, SrLoad } from '../../volume/metrics/load.ts';
+import { describeLimits, limitsToJson } from '../text/limits.ts';
 import type { Column } from '../text/table.ts';
 import type { VolumeNames } from './names.ts';
 
@@ -11,17 +12,19 @@ export interface Row {
   readonly name: string;
   readonly user: string;
   readonly load: Load;
+  readonly limits: string;
   readonly isSr: boolean;
 }
 
 /** The rows of SRs, each with its disks below it. The busiest come first. */
 export function toRows(srs: readonly SrLoad[], names: VolumeNames): readonly Row[] {
   return srs.toSorted(byLoad).flatMap(({ sr, load, disks }) => [
-    { name: sr.name || sr.uuid, user: '', load, isSr: true },
+    { name: sr.name || sr.uuid, user: '', load, limits: '', isSr: true },
     ...disks.toSorted(byLoad).map((disk) => ({
       name: `  ${names.of(disk.id) || disk.id}${disk.state === 'running' ? '' : ` (${disk.state})`}`,
       user: describeUser(disk),
       load: disk.load,
+      limits: describeLimits(disk.limits),
       isSr: false,
     })),
   ]);
@@ -37,7 +40,13 @@ function describeUser({ guest, domains }: DiskLoad): string {
   return domains.every(isDom0) ? 'this host' : `domain ${domains.find((domain) => !isDom0(domain))}`;
 }
 
-export const columns: readonly Column<Row>[] = [
+/** Only hosts with limits show them, because a terminal has no room to spare. */
+export function columnsFor(rows: readonly Row[]): readonly Column<Row>[] {
+  const hasLimits = rows.some(({ limits }) => limits !== '');
+  return hasLimits ? [...columns, { title: 'LIMITS', value: ({ limits }) => limits }] : columns;
+}
+
+const columns: readonly Column<Row>[] = [
   {
     title: 'NAME',
     value: ({ name }) => name,
@@ -88,6 +97,7 @@ export function toJson({ sr, storage, load, lockRequests, disks }: SrLoad, names
       name: names.of(disk.id) ?? null,
       image: disk.path,
       state: disk.state,
+      limits: limitsToJson(disk.limits),
       vm: disk.guest === undefined ? null : { uuid: disk.guest.uuid, name: disk.guest.name },
       ...loadToJson(disk.load),
     })),

@@ -5,7 +5,7 @@ import { loadBetween, type SrLoad } from '../../volume/metrics/load.ts';
 import { readSrsArguments } from '../sr/arguments.ts';
 import { formatTable } from '../text/table.ts';
 import type { Screen, Terminal } from '../text/terminal.ts';
-import { columns, toJson, toRows } from './describe.ts';
+import { columnsFor, toJson, toRows } from './describe.ts';
 import { VolumeNames } from './names.ts';
 
 /** Milliseconds between two measurements. */
@@ -58,5 +58,6 @@ async function follow(
 
 function describe(srs: readonly SrLoad[], names: VolumeNames, terminal: Terminal): readonly string[] {
   if (srs.length === 0) return ['No SR is attached on this host.'];
-  return formatTable(columns, toRows(srs, names), terminal);
+  const rows = toRows(srs, names);
+  return formatTable(columnsFor(rows), rows, terminal);
 }

@@ -40,6 +40,8 @@ export interface HostReport {
 export interface HostCalls {
   /** Grows a disk that runs on the host. The arguments are `sr`, `key` and `size`. */
   readonly grow: { readonly refusal?: Pick<SmapiError, 'code' | 'params' | 'message'> };
+  /** Gives a disk that runs on the host its stored limits. The arguments are `sr` and `key`. */
+  readonly limit: Record<string, never>;
   /** Whether the host can join. */
   readonly look: { readonly version: string; readonly initiator: string; readonly lacks: readonly Lack[] };
   /** Writes the configuration from xapi's data, and opens the firewall. */

@@ -83,8 +83,12 @@ export interface DiskDriver<R extends ActivationRecord, Server> {
   readonly servesVolumes?: true;
   /** Set if a guest's flush of an image on gfs2 does not reach the array. */
   readonly dropsFlushes?: true;
+  /** Set if a disk keeps to the limits of its URI; see limits.ts. */
+  readonly hasLimits?: true;
   /** Absent if disks cannot be paused. Their guests then get errors when the storage is full. */
   readonly pausing?: Pausing<R>;
+  /** Gives a written disk a part of its cache; see cache-budget.ts. Returns false if that is not possible now. */
+  setCachePart?(key: string, record: R, part: number): Promise<boolean>;
   /** Absent if disks cannot be copied while they run. */
   readonly copying?: Copying<Server>;
   /**

@@ -1,6 +1,7 @@
 import { PluginError } from '../../src/smapi/errors.ts';
 import { describeCharacter } from '../../src/typed-text.ts';
 import { isUuid } from '../../src/uuid.ts';
+import { type DiskLimits, isLimit, limitKinds, toLimits } from './limits.ts';
 
 /** A disk image in a file, as a URI names it. */
 export interface FileUri {
@@ -14,10 +15,11 @@ export interface FileUri {
   readonly move?: string;
   /** The uuid that guests see, if the disk is the clone of a disk that resets at boot. */
   readonly identity?: string;
+  readonly limits?: DiskLimits;
 }
 
 /**
- * Reads `<scheme>:///<absolute path, percent-encoded>[?sharable=true][&disk=<uuid>[&move=<move>][&identity=<uuid>]]`.
+ * Reads `<scheme>:///<absolute path, percent-encoded>[?sharable=true][&disk=<uuid>[&move=<move>][&identity=<uuid>][&requests=<n>][&bytes=<n>]]`.
  *
  * Each image has exactly one spelling, and an ambiguous URI is refused.
  *
@@ -68,8 +70,8 @@ function decodeSegment(segment: string, bad: (why: string) => PluginError): stri
 }
 
 function readQuery(query: string | undefined, bad: (why: string) => PluginError): Omit<FileUri, 'path'> {
-  const [, sharable, disk, move, identity] =
-    /^(?:sharable=(true|false))?(?:(?:^|&)disk=([^&]*)(?:&move=([0-9a-f]+))?(?:&identity=([^&]*))?)?$/.exec(
+  const [, sharable, disk, move, identity, requests, bytes] =
+    /^(?:sharable=(true|false))?(?:(?:^|&)disk=([^&]*)(?:&move=([0-9a-f]+))?(?:&identity=([^&]*))?(?:&requests=(\d+))?(?:&bytes=(\d+))?)?$/.exec(
       query ?? '',
     ) ?? [];
   if (query !== undefined && sharable === undefined && disk === undefined) {
@@ -79,10 +81,15 @@ function readQuery(query: string | undefined, bad: (why: string) => PluginError)
   if (!isUuid(disk)) throw bad(`names the disk "${disk}", which is no UUID`);
   if (identity !== undefined && !isUuid(identity))
     throw bad(`has the identity "${identity}", which is no UUID`);
+  const given = { requests, bytes };
+  const wrong = limitKinds.find((kind) => given[kind] !== undefined && !isLimit(kind, Number(given[kind])));
+  if (wrong !== undefined)
+    throw bad(`has a limit of ${given[wrong]} ${wrong} a second, which is too low or too high`);
   return {
     sharable: sharable === 'true',
     disk,
     ...(move === undefined ? {} : { move }),
     ...(identity === undefined ? {} : { identity }),
+    ...((requests ?? bytes) === undefined ? {} : { limits: toLimits((kind) => Number(given[kind])) }),
   };
 }

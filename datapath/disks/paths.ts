@@ -9,6 +9,9 @@
  *   may-fail  exists in that moment, after all writes of the disk's users: writes without space then fail at once
  *   paused    exists while the disk is paused, because its storage is full
  *   hang-up   a pipe: opening it makes the process end the connections of its clients, and rename it to hung-up
+ *   limits    requests and bytes a second, 0 for no limit
+ *   lifted    the uptime until which the limits do not apply
+ *   caches    the memory for the tables of its images; see cache-budget.ts
  *   devices   NBD devices that replaced the disk's first one, if the kernel cannot grow NBD devices
  */
 import { join } from 'node:path';
@@ -25,6 +28,9 @@ export interface ProcessPaths {
   readonly paused: string;
   readonly hangUp: string;
   readonly hungUp: string;
+  readonly limits: string;
+  readonly lifted: string;
+  readonly caches: string;
   readonly devices: string;
 }
 
@@ -42,6 +48,9 @@ export function processPaths(key: string): ProcessPaths {
     paused: join(folder, 'paused'),
     hangUp: join(folder, 'hang-up'),
     hungUp: join(folder, 'hung-up'),
+    limits: join(folder, 'limits'),
+    lifted: join(folder, 'lifted'),
+    caches: join(folder, 'caches'),
     devices: join(folder, 'devices'),
   };
 }

@@ -68,7 +68,7 @@ export function isFreeSpaceWatched(): boolean {
 }
 
 /** Changes when an upgrade must replace the watcher. Otherwise, it lives for as long as any disk is written. */
-const generation = 3;
+const generation = 4;
 
 export function noteGeneration(): void {
   writeFileSync(join(watchPaths().folder, 'kind'), `${generation} ${process.pid}\n`, { mode: 0o600 });

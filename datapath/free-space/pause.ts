@@ -1,9 +1,9 @@
-/** Pauses and resumes disks for the watcher, which is no call on them. */
+/** The watcher's changes of disks. The watcher is no call on them. */
 import { existsSync } from 'node:fs';
 import { PluginError } from '../../src/smapi/errors.ts';
 import { type ActivationRecord, withActivationState } from '../disks/activation-state.ts';
 import { processPaths } from '../disks/paths.ts';
-import type { WrittenDisk } from './written-disks.ts';
+import { listWrittenDisks, type WrittenDisk } from './written-disks.ts';
 
 /**
  * Pauses a disk. Skips a disk with a call at work, because that call needs the disk's process. Also skips a
@@ -49,6 +49,16 @@ export async function serveIdleDisk(disk: WrittenDisk): Promise<void> {
   await unlessAtWork(disk, async () => {
     await disk.serveAgain();
     return true;
+  });
+}
+
+/** Skips a disk with a call at work, and one that waits for space, because the change flushes its tables. */
+export async function setIdleCachePart(disk: WrittenDisk, part: number): Promise<boolean> {
+  return await unlessAtWork(disk, async (record) => {
+    // The disk may have stopped and started again since it was listed.
+    const [current] = listWrittenDisks([disk.key]);
+    if (current === undefined || record?.domains.length === 0 || current.waitsForSpace()) return false;
+    return await current.setCachePart(part);
   });
 }
 

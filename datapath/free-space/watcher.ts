@@ -1,7 +1,7 @@
 /**
  * The watcher of free space. One runs on each host while disks are written. It pauses disks before their
  * filesystem is full, so that guests see no error, and resumes them when there is free space. It also serves
- * disks again that a dead call left without service.
+ * disks again that a dead call left without service, and shares the budget for their caches.
  *
  * The watcher stores no state, because the folders of the disks show if they are paused. So a new watcher
  * continues the work of one that was killed.
@@ -23,6 +23,7 @@ import { listClosing } from './closing.ts';
 import { isCurrentFile, noteGeneration, openWatchFile, watchPaths } from './paths.ts';
 import { letRequestsPass, pauseDisk, resumeIdleDisk, serveIdleDisk } from './pause.ts';
 import { freeSpaceReader } from './read-space.ts';
+import { followCacheBudget } from './share-caches.ts';
 import { arrayThresholds, pauseThresholds, type Space, untilNextCheck } from './thresholds.ts';
 import { folderOf, isRunning, listWrittenDisks, type WrittenDisk } from './written-disks.ts';
 
@@ -71,6 +72,7 @@ async function main(): Promise<void> {
   writeSync(own, `${process.pid}\n`);
   onNewDisks(addNewDisks);
   void serveClosingDisks();
+  void followCacheBudget(() => [...disks.values()]);
   for (let needed = performance.now(); ; ) {
     list();
     if ([...disks.values()].some(isRunning) || hasNewDisks) needed = performance.now();

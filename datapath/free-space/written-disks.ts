@@ -24,6 +24,7 @@ export interface WrittenDisk {
   readonly resume: () => Promise<boolean>;
   readonly letPass: () => Promise<void>;
   readonly serveAgain: () => Promise<void>;
+  readonly setCachePart: (part: number) => Promise<boolean>;
 }
 
 /**
@@ -36,7 +37,7 @@ export function listWrittenDisks(keys?: readonly string[]): readonly WrittenDisk
 }
 
 function listDisks<R extends ActivationRecord, Server>(
-  { pausing, processOf, metersOf, isRecord }: DiskDriver<R, Server>,
+  { pausing, setCachePart, processOf, metersOf, isRecord }: DiskDriver<R, Server>,
   keys: readonly string[] | undefined,
 ): readonly WrittenDisk[] {
   if (pausing === undefined) return [];
@@ -44,6 +45,7 @@ function listDisks<R extends ActivationRecord, Server>(
     .filter(({ record }) => record.mode === 'read-write')
     .map(({ key, record }) => ({
       ...toDisk(key, record, processOf?.(record), pausing),
+      setCachePart: async (part: number) => (await setCachePart?.(key, record, part)) ?? true,
       get guestDevice() {
         return record.domains.some(isGuest) ? metersOf(record).device : undefined;
       },
@@ -55,7 +57,7 @@ function toDisk<R extends ActivationRecord>(
   record: R,
   pid: number | undefined,
   pausing: Pausing<R>,
-): Omit<WrittenDisk, 'guestDevice'> {
+): Omit<WrittenDisk, 'guestDevice' | 'setCachePart'> {
   const isOurs = (): boolean => pid !== undefined && isProcessOf(key, pid);
   const isPaused = (): boolean => pausing.isPaused(key, record) && isOurs();
   return {

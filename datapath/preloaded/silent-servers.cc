@@ -1,12 +1,14 @@
 // Closes connections to servers that do not answer. A disk's process is a client of the servers that it
 // copies the disk to. QEMU waits for their answers without a limit, and writes of the disk's guest wait, too.
 // When the connection is closed, QEMU assumes that the server has ended.
+#include <errno.h>
 #include <pthread.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
 #include <time.h>
 #include <unistd.h>
 
+#include "disk-limits.h"
 #include "waiting.h"
 
 namespace {
@@ -103,7 +105,12 @@ EXPORT ssize_t sendmsg(int descriptor, const msghdr* message, int flags) {
 }
 
 EXPORT ssize_t recvmsg(int descriptor, msghdr* message, int flags) {
+  if (IsTooEarly(descriptor, message)) {
+    errno = EAGAIN;
+    return -1;
+  }
   const ssize_t result = syscall(SYS_recvmsg, descriptor, message, flags);
+  CountRequest(message, result);
   if (result > 0) IfServer(descriptor, [](Server& server) { server.owes = false; });
   return result;
 }

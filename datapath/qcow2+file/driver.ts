@@ -3,8 +3,10 @@ import { dropUnusedEnd } from '../../formats/qcow2/unused-end.ts';
 import { faultPoint } from '../../src/fault-point.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
 import type { ActivationState } from '../disks/activation-state.ts';
+import { readShare } from '../disks/cache-budget.ts';
 import { type Activation, type DiskDriver, newRecord } from '../disks/driver.ts';
 import { flushFile } from '../disks/flush.ts';
+import { writeLimits } from '../disks/limits.ts';
 import { processPaths } from '../disks/paths.ts';
 import { findProcess } from '../disks/process.ts';
 import { lockChain } from '../images/chain.ts';
@@ -14,6 +16,7 @@ import { countClients } from '../nbd/device.ts';
 import { republishDevice } from '../nbd/disk-device.ts';
 import { takeConnection } from '../nbd/take-connection.ts';
 import { type BlockNode, growth, type InputOutput, leafNode, type Place } from '../qemu/block-nodes.ts';
+import { setCachePart, withCache } from '../qemu/caches.ts';
 import { controlQemu } from '../qemu/control.ts';
 import { describeCorruption } from '../qemu/corruption.ts';
 import {
@@ -43,6 +46,10 @@ export interface ProcessRecord extends ServedRecord {
 /** For a process without a record. */
 const unknownIo: InputOutput = { direct: false, aio: 'threads' };
 
+function ioOf(key: string, process: ProcessRecord['process']): InputOutput {
+  return withCache(process?.io ?? unknownIo, readShare(key));
+}
+
 /** qcow2 images, served by processes. */
 export const qcow2FileDriver: DiskDriver<ProcessRecord, DiskServer> = {
   ...servedByQemu,
@@ -53,6 +60,7 @@ export const qcow2FileDriver: DiskDriver<ProcessRecord, DiskServer> = {
   isRecord: (record): record is ProcessRecord => (record as Partial<ProcessRecord>).scheme === 'qcow2+file',
   isSharable: false,
   servesVolumes: true,
+  hasLimits: true,
   pausing: {
     isPaused: (key, { path, process }) => process !== undefined && isPaused({ key, path, pid: process.pid }),
     pause: async (key, { path, process }) =>
@@ -66,6 +74,8 @@ export const qcow2FileDriver: DiskDriver<ProcessRecord, DiskServer> = {
       if (process !== undefined) await recoverResize({ key, path, pid: process.pid, device: nbd });
     },
   },
+  setCachePart: async (key, { path, process }, part) =>
+    process !== undefined && (await setCachePart({ key, path, pid: process.pid, io: process.io }, part)),
   describeDamage: (key, { path }) => describeCorruption(key, path),
   countClients: (key) => countClients(processPaths(key).nbd),
   async takeConnection({ key, path }, { pid }) {
@@ -87,14 +97,14 @@ export const qcow2FileDriver: DiskDriver<ProcessRecord, DiskServer> = {
     await recoverResize({ key, path, pid, device: nbd });
   },
   async control({ key, path }, { pid }, { process, nbd }) {
-    return controlQemu({ key, path, pid, io: process?.io ?? unknownIo, device: nbd });
+    return controlQemu({ key, path, pid, io: ioOf(key, process), device: nbd });
   },
   async stop(disk, server, record, lossy) {
     // The log of the process is about to go.
     const sentence = describeCorruption(disk.key, disk.path);
     if (sentence !== undefined) noteDamage({ path: disk.path, sentence });
     await stopServer(disk, server, record, lossy, async (timeout) => {
-      const io = record?.process?.io ?? unknownIo;
+      const io = ioOf(disk.key, record?.process);
       const nodeOf = (name: string, place: Place): BlockNode => leafNode(name, io, place);
       await flushProcess(disk.key, server.pid, disk.path, nodeOf, timeout);
       // QEMU leaves the file's modification time to the kernel (lazytime). The kernel would write it when
@@ -106,7 +116,7 @@ export const qcow2FileDriver: DiskDriver<ProcessRecord, DiskServer> = {
 
 /** Locks the chain and starts a process that serves it. The process keeps the locks. */
 async function start(activation: Activation, state: ActivationState<ProcessRecord>): Promise<void> {
-  const { key, path } = activation.disk;
+  const { key, path, limits = {} } = activation.disk;
   const readOnly = activation.mode === 'read-only';
   using chain = await lockChain(path, 'qcow2', readOnly);
   // The lock of a read-only image can be shared, so it does not show another process of this disk.
@@ -118,6 +128,7 @@ async function start(activation: Activation, state: ActivationState<ProcessRecor
   const record: ProcessRecord = { ...newRecord(activation), scheme: 'qcow2+file' };
   await startServer(qcow2FileDriver, activation, state, record, async () => {
     const { pid, io } = await startProcess(key, chain, readOnly);
+    writeLimits(key, limits);
     return { pid, depth: chain.images.length, io };
   });
 }

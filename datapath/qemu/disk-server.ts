@@ -8,6 +8,7 @@ import type { ActivationState } from '../disks/activation-state.ts';
 import { deviceImplementations } from '../disks/device-link.ts';
 import { needsDevice } from '../disks/dom0-devices.ts';
 import { type Activation, type Disk, type DiskDriver, forget } from '../disks/driver.ts';
+import { liftLimits } from '../disks/limits.ts';
 import { lossyTimeout, tolerate } from '../disks/lossy.ts';
 import { processPaths } from '../disks/paths.ts';
 import { findProcess, isProcessOf, removeProcessFiles, waitForExit } from '../disks/process.ts';
@@ -149,6 +150,7 @@ export async function stopServer(
 ): Promise<void> {
   const ask = (work: () => Promise<void>): Promise<void> =>
     tolerate(lossy, () => unlessDead(key, pid, path, work));
+  liftLimits(key, endTimeout / 1000);
   // Resume the process, because it must flush before it exits. The headroom suffices for that.
   if (!(await resumeWrites({ key, path, pid })) && !lossy) {
     await requireWritten(pid, path);

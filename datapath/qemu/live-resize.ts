@@ -5,9 +5,11 @@
 import { writeFileSync } from 'node:fs';
 import { faultPoint } from '../../src/fault-point.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
+import { liftLimits } from '../disks/limits.ts';
 import { processPaths } from '../disks/paths.ts';
 import { countClients } from '../nbd/device.ts';
 import { deviceChange, isDeviceConnected } from '../nbd/disk-device.ts';
+import { shareCache } from './caches.ts';
 import { isCopying } from './copy-job.ts';
 import { endExport } from './export.ts';
 import { sizeOfNode } from './graph.ts';
@@ -15,6 +17,9 @@ import { type LiveDisk, withLiveDisk } from './live-disk.ts';
 import { QmpRefusal } from './qmp.ts';
 import { recoverDisk } from './recover-disk.ts';
 import { serveAgain } from './serve-again.ts';
+
+/** The device waits for all its requests, so they must not wait for the disk's limits. */
+const drainSeconds = 10;
 
 /**
  * Grows a disk, and the size that its users see.
@@ -31,6 +36,7 @@ export async function growDisk(disk: LiveDisk, bytes: number): Promise<void> {
     requireResizable(disk);
     const { device } = disk;
     const { growing, mayFail } = processPaths(disk.key);
+    liftLimits(disk.key, drainSeconds);
     writeFileSync(growing, '', { mode: 0o600 });
     if (device !== undefined && isDeviceConnected(device)) await deviceChange(disk.key, device).suspend();
     faultPoint('live-resize.held');
@@ -50,6 +56,7 @@ export async function growDisk(disk: LiveDisk, bytes: number): Promise<void> {
     } finally {
       await serveAgain(disk, qmp);
     }
+    await shareCache(disk, qmp, { size: bytes });
   });
 }
 

@@ -13,6 +13,7 @@ import { mountOf } from '../../src/mounts.ts';
 import { makeHostFolder } from '../../src/own-folder.ts';
 import { spareFromOomKiller } from '../../src/proc.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
+import { type CacheShare, cacheOf, cacheOfReader, writeShare } from '../disks/cache-budget.ts';
 import { flushFailed } from '../disks/flush.ts';
 import { type ProcessPaths, processPaths } from '../disks/paths.ts';
 import { killProcess, signalProcess, waitForExit } from '../disks/process.ts';
@@ -30,7 +31,6 @@ import {
   type InputOutput,
   type Place,
 } from './block-nodes.ts';
-import { cacheOfDisk } from './caches.ts';
 import { diskExport } from './export.ts';
 import { listChainNodes } from './graph.ts';
 import { takesHangUp } from './hang-up.ts';
@@ -84,7 +84,9 @@ export async function startProcess(
   waitsFor(`the storage of the image ${path}`);
   const locking = mountOf(path)?.type.startsWith('nfs') === true ? ({ locking: 'off' } as const) : {};
   const direct = chain.images.every((image) => canOpen(image.path, constants.O_RDONLY | constants.O_DIRECT));
-  const cache = { bytes: cacheOfDisk(), hasRawRoot: chain.images.at(-1)?.format === 'raw' };
+  const share = firstShare(chain);
+  const bytes = readOnly ? Math.min(cacheOf(share), cacheOfReader) : cacheOf(share);
+  const cache = { bytes, hasRawRoot: chain.images.at(-1)?.format === 'raw' };
   const io = { direct, cache, ...locking };
   try {
     return await startWith(key, chain, readOnly, { ...io, aio: direct ? 'native' : 'threads' });
@@ -95,6 +97,11 @@ export async function startProcess(
   }
 }
 
+/** The watcher reduces the part if the host's budget requires that. */
+function firstShare({ size, images }: LockedChain): CacheShare {
+  return { size: Number(size), depth: images.length, part: 1 };
+}
+
 async function startWith(
   key: string,
   chain: LockedChain,
@@ -103,6 +110,7 @@ async function startWith(
 ): Promise<StartedProcess> {
   const nodes = blockNodes(chain.images, readOnly, io);
   makeProcessFolder(key);
+  if (!readOnly) writeShare(key, firstShare(chain));
   const path = chain.images[0]?.path ?? '';
   return { pid: await serveNodes(key, { path, nodes, locks: chain.descriptors }, readOnly), io };
 }

@@ -1,5 +1,6 @@
 import { type ActivationRecord, listRecords } from '../disks/activation-state.ts';
 import type { DiskDriver } from '../disks/driver.ts';
+import { type DiskLimits, liftedFor, readLimits } from '../disks/limits.ts';
 import type { DiskMeters } from '../disks/meters.ts';
 import { listPausedDisks } from '../free-space/written-disks.ts';
 import { schemes } from '../schemes/index.ts';
@@ -17,6 +18,8 @@ export interface ActiveDisk {
   /** `paused` until there is free space; `lost` if the disk's process died while the disk was in use. */
   readonly state: 'running' | 'paused' | 'lost';
   readonly meters: DiskMeters;
+  /** The limits that apply now. */
+  readonly limits: DiskLimits;
   /** See DiskDriver.dropsFlushes. */
   readonly dropsFlushes: boolean;
 }
@@ -38,10 +41,18 @@ function listUsed<R extends ActivationRecord, Server>({
   dropsFlushes,
 }: DiskDriver<R, Server>): readonly Omit<ActiveDisk, 'state'>[] {
   return listRecords(isRecord)
-    .map(({ record }) => record)
-    .filter(({ domains }) => domains.length > 0)
-    .map((record) => {
+    .filter(({ record }) => record.domains.length > 0)
+    .map(({ key, record }) => {
+      const limits = liftedFor(key) > 0 ? {} : (readLimits(key) ?? {});
       const { path, disk, mode, domains } = record;
-      return { path, disk, mode, domains, meters: metersOf(record), dropsFlushes: dropsFlushes === true };
+      return {
+        path,
+        disk,
+        mode,
+        domains,
+        limits,
+        meters: metersOf(record),
+        dropsFlushes: dropsFlushes === true,
+      };
     });
 }

@@ -10,6 +10,7 @@ import { readXenstore } from '../block-device/xenstore.ts';
 import { type ActivationRecord, listRecords } from '../disks/activation-state.ts';
 import { isGuest } from '../disks/domains.ts';
 import type { DiskDriver } from '../disks/driver.ts';
+import { liftLimits } from '../disks/limits.ts';
 import { letRequestsPass } from '../free-space/pause.ts';
 import { listWrittenDisks } from '../free-space/written-disks.ts';
 import { schemes } from '../schemes/index.ts';
@@ -18,7 +19,10 @@ import { schemes } from '../schemes/index.ts';
 export interface GuestDisk {
   readonly path: string;
   readonly domain: string;
+  /** Always false for a disk without a block device. */
   hasRequests(): boolean;
+  /** Lets requests pass the disk's limits for some seconds. */
+  liftLimits(seconds: number): void;
   /** Lets the waiting requests pass, if the disk is paused. */
   letPass(): Promise<void>;
   /** Does nothing if the kernel itself serves the disk. */
@@ -29,6 +33,8 @@ export interface GuestDisk {
 const interval = 50;
 /** Checks in a row without a request. blkback takes the next requests from its ring only when it has answered some. */
 const quietChecks = 3;
+/** Seconds without limits. xenopsd has no hook for a migration that has failed. */
+const unlimitedFor = 3_600;
 
 /**
  * Pauses a VM, and returns when its disks have no requests. Does nothing if the VM has no disk of ours.
@@ -36,16 +42,27 @@ const quietChecks = 3;
  * @param timeout milliseconds after which the requests fail.
  */
 export async function drainVm(uuid: string, timeout = 10_000, all = listGuestDisks()): Promise<void> {
-  const domains = [...new Set(all.map(({ domain }) => domain))];
-  const vms = await readXenstore(domains.map((domain) => `/local/domain/${domain}/vm`));
-  const own = domains.filter((_, index) => vms[index] === `/vm/${uuid}`);
+  const disks = await unlimitVm(uuid, all);
   const { run } = await import('../../src/commands/run.ts');
-  for (const domain of own) {
+  for (const domain of new Set(disks.map((disk) => disk.domain))) {
     await run('xl', ['pause', domain], { timeout: 10_000 }).catch((error: unknown) =>
       log('warning', `the VM ${uuid} can send more requests until its end: ${messageOf(error)}`),
     );
   }
-  await Promise.all(all.filter(({ domain }) => own.includes(domain)).map((disk) => drain(disk, timeout)));
+  await Promise.all(disks.map((disk) => drain(disk, timeout)));
+}
+
+/**
+ * Lifts the limits of a VM's disks, so that no requests wait when a migration or a suspend removes its back ends.
+ *
+ * @returns the VM's disks.
+ */
+export async function unlimitVm(uuid: string, all = listGuestDisks()): Promise<readonly GuestDisk[]> {
+  const domains = [...new Set(all.map(({ domain }) => domain))];
+  const vms = await readXenstore(domains.map((domain) => `/local/domain/${domain}/vm`));
+  const disks = all.filter(({ domain }) => vms[domains.indexOf(domain)] === `/vm/${uuid}`);
+  for (const disk of disks) disk.liftLimits(unlimitedFor);
+  return disks;
 }
 
 async function drain(disk: GuestDisk, timeout: number): Promise<void> {
@@ -78,10 +95,11 @@ function listOfDriver<R extends ActivationRecord, Server>({
   return listRecords(isRecord).flatMap(({ key, record }) => {
     const [domain = '', ...others] = record.domains;
     const { device } = metersOf(record);
-    if (!isGuest(domain) || others.length > 0 || device === undefined) return [];
+    if (!isGuest(domain) || others.length > 0) return [];
     return {
       ...{ domain, path: record.path },
-      hasRequests: () => hasRequests(device),
+      hasRequests: () => device !== undefined && hasRequests(device),
+      liftLimits: (seconds: number) => liftLimits(key, seconds),
       async letPass() {
         for (const disk of listWrittenDisks([key])) if (disk.isPaused()) await letRequestsPass(disk);
       },

@@ -8,6 +8,14 @@ import { findScheme } from '../schemes/index.ts';
 
 export { type BackEnd, listBackEnds } from '../block-device/back-ends.ts';
 export { isDom0 } from '../disks/domains.ts';
+export {
+  type DiskLimits,
+  isLimit,
+  type LimitKind,
+  limitKinds,
+  limitRanges,
+  toLimits,
+} from '../disks/limits.ts';
 export { type DiskCounters, readCounters, type Traffic } from '../disks/meters.ts';
 export type { DiskMerging, MergePair, PreparedImage, RunningDisk } from '../disks/running-disk.ts';
 export { restoreFreeSpaceWatcher } from '../free-space/ensure-watcher.ts';
@@ -30,6 +38,7 @@ export { type Damage, forgetDamage, isDamage, listNotedDamage, noteDamage } from
 export { type LostDisk, listLostDisks } from '../schemes/lost-disks.ts';
 export { type ActiveDisk, listActiveDisks } from './active-disks.ts';
 export { listDamagedDisks } from './damaged-disks.ts';
+export { applyLimits, hasLimits } from './limits.ts';
 export { stopOrphanedDisks } from './orphaned-disks.ts';
 export { type ReleasedMoves, releaseMoves } from './release-moves.ts';
 

@@ -69,6 +69,14 @@ export const volumesErrors = {
     fix: 'Correct the path or the scheme.',
   },
   ReadOnlyVolume: { cause: 'A snapshot cannot be changed.', fix: 'Clone it, and use the clone.' },
+  LimitsPending: {
+    cause: 'The limits of a disk are stored, but the running disk does not have them yet.',
+    fix: 'Repeat the command on the host of the VM. After an upgrade, migrate or restart the VM.',
+  },
+  LimitsUnsupported: {
+    cause: 'Only qcow2 disks can have limits.',
+    fix: 'Copy the disk to an SR with `image-format=qcow2`.',
+  },
   SharableVolume: {
     cause: 'A sharable disk has no snapshots, and cannot grow while it runs.',
     fix: 'Stop its use on all hosts, or use a disk that is not sharable.',

@@ -2,6 +2,7 @@
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
+import { cacheBudget } from '../../datapath/disks/cache-budget.ts';
 import { useSr } from '../gc/use-sr.ts';
 import { long } from '../support/long.ts';
 
@@ -9,8 +10,8 @@ const [KiB, MiB, GiB] = [2 ** 10, 2 ** 20, 2 ** 30];
 const sr = useSr();
 
 /** A number of the disk's process. */
-function counter(file: 'io' | 'status', name: string): number {
-  const text = readFileSync(`/proc/${sr.guests.processes()[0]}/${file}`, 'utf8');
+function counter(file: 'io' | 'status', name: string, pid = sr.guests.processes()[0]): number {
+  const text = readFileSync(`/proc/${pid}/${file}`, 'utf8');
   return Number(new RegExp(`^${name}:\\s+(\\d+)`, 'm').exec(text)?.[1]);
 }
 
@@ -38,17 +39,48 @@ it.each(['qcow2', 'raw'])(
   },
 );
 
-it('a disk of 256 GiB with 7 snapshots takes less than 160 MiB', long, async () => {
+it('a disk of 256 GiB with 29 snapshots takes less than 64 MiB', long, async () => {
   const { host, guests } = sr;
   await host.makeSr();
   const size = 256 * GiB;
   const volume = await host.makeVolume(BigInt(size));
   await guests.start(volume);
   const socket = await guests.socket(volume);
-  for (let snapshots = 0; snapshots <= 7; snapshots++) {
+  for (let snapshots = 0; snapshots <= 29; snapshots++) {
     if (snapshots > 0) await sr.snapshot(volume);
     sweep(socket, size, GiB, '-w', '--pattern=1', '-o', `${MiB}`);
   }
   sweep(socket, size, 32 * MiB);
-  expect(counter('status', 'RssAnon') * KiB).toBeLessThan(160 * MiB);
+  expect(counter('status', 'RssAnon') * KiB).toBeLessThan(64 * MiB);
 });
+
+it(
+  'large disks share the budget of the host, and get their caches back when the others stop',
+  long,
+  async () => {
+    const { host, guests } = sr;
+    await host.makeSr();
+    /** The memory that all processes can take without asking the kernel. */
+    const reserved = (): number =>
+      guests.processes().reduce((sum, pid) => sum + counter('status', 'VmData', pid) * KiB, 0);
+    const start = async (size: number) => {
+      const volume = await host.makeVolume(BigInt(size));
+      const guest = await guests.start(volume);
+      await guest.write(7, 0);
+      return { volume, guest };
+    };
+    const small = await start(GiB);
+    const withoutCache = reserved();
+    await guests.stop(small.volume, small.guest);
+    const count = Math.ceil(cacheBudget() / (256 * MiB)) + 4;
+    const [first, ...others] = await Array.fromAsync({ length: count }, () => start(2048 * GiB));
+    const caches = (): number => reserved() - guests.processes().length * withoutCache;
+    await expect.poll(caches, { timeout: 90_000 }).toBeLessThan(cacheBudget());
+    for (const { volume, guest } of others) {
+      await guest.expect(7, 0);
+      await guests.stop(volume, guest);
+    }
+    await expect.poll(caches, { timeout: 90_000 }).toBeGreaterThan(200 * MiB);
+    await first?.guest.expect(7, 0);
+  },
+);

@@ -33,6 +33,7 @@ function fakeDisk(
   return {
     ...{ domain, calls, path: domain },
     hasRequests: () => calls.filter((call) => call === endsBy).length < 2,
+    liftLimits: () => void calls.push('liftLimits'),
     letPass: async () => void calls.push(existsSync(paused) ? 'letPass' : 'before the pause'),
     failRequests: () => void calls.push('failRequests'),
   };
@@ -41,7 +42,7 @@ function fakeDisk(
 it('pauses the VM, lets its requests pass, and leaves other VMs alone', async () => {
   const [gone, other, own] = [fakeDisk('4', 'letPass'), fakeDisk('6', 'letPass'), fakeDisk('5', 'letPass')];
   await drainVm(vm, 200_000, [gone, other, own]);
-  expect([gone.calls, other.calls, own.calls]).toEqual([[], [], ['letPass', 'letPass']]);
+  expect([gone.calls, other.calls, own.calls]).toEqual([[], [], ['liftLimits', 'letPass', 'letPass']]);
   expect(readFileSync(paused, 'utf8')).toBe('pause 5\n');
 });
 

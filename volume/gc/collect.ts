@@ -22,6 +22,7 @@ import { ensureReserve, makeSpaceForLocks, sizeOfReserve } from '../space/reserv
 import { readCatalog } from '../store/catalog.ts';
 import { changeGcNotes, readGcNotes } from '../store/gc-notes.ts';
 import { refuseOutdated } from '../store/refuse-outdated.ts';
+import { followLimits } from '../volumes/limits.ts';
 import { CoalescingTask } from '../xapi/coalescing-task.ts';
 import { freezeLeaf } from './freeze-leaf.ts';
 import { mergeImages } from './merge.ts';
@@ -56,6 +57,7 @@ export async function collect(sr: AttachedSr, options: MergeOptions): Promise<Co
   await refuseOutdated(sr);
   await makeSpaceForLocks(sr);
   await recoverAll(sr);
+  await followLimits(sr);
   const task = new CoalescingTask(sr.uuid);
   const onProgress = (progress: number): void => {
     options.onProgress(progress);

@@ -4,6 +4,7 @@ import type { Volume } from '../../src/smapi/interface.ts';
 import { nameBasedUuid } from '../../src/uuid.ts';
 import type { AttachedSr } from '../attached/attached.ts';
 import type { Image } from '../catalog/images.ts';
+import { limitKeys } from '../catalog/limit-keys.ts';
 import type { CatalogReader } from '../catalog/locked.ts';
 import { findVolume, type VolumeRow } from '../catalog/volumes.ts';
 import { toVolume } from './record.ts';
@@ -39,11 +40,12 @@ export function newLeaf(parent: Image): Image {
 }
 
 /**
- * Returns the keys that a copy of a volume inherits. This is only the type, because xapi does not set it for a clone.
+ * Returns the keys that a copy of a volume inherits: the limits, and the type, because xapi does not set it for a clone.
  * All other keys are about one volume, such as the clone on which its VM runs.
  */
 export function inheritedKeys({ keys }: VolumeRow): Readonly<Record<string, string>> {
-  return { [typeKey]: keys[typeKey] || 'user' };
+  const limits = Object.entries(keys).filter(([name]) => Object.values(limitKeys).includes(name));
+  return { [typeKey]: keys[typeKey] || 'user', ...Object.fromEntries(limits) };
 }
 
 /** Returns the keys of a snapshot whose data was destroyed. xapi sets the new type only after the call. */

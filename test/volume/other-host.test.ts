@@ -1,4 +1,4 @@
-/** xapi asks one host to grow a disk that runs on another one. Only xapi is fake. */
+/** One host grows or limits a disk that runs on another one. Only xapi is fake. */
 import { execFileSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -6,6 +6,7 @@ import { afterEach, beforeEach, expect, it } from 'vitest';
 import { runningFaultPoints } from '../../volume/trees/fault-points.ts';
 import { Host } from '../datapath/host.ts';
 import { Refusal, serveFakePool } from '../pool/fake-pool.ts';
+import { gfs2Sr } from '../support/command-line.ts';
 import { checkConsistent } from '../support/consistency.ts';
 import { singleProcess } from '../support/installation.ts';
 import { long } from '../support/long.ts';
@@ -72,6 +73,9 @@ async function startDisk(format: string, sharable = false) {
     host,
     faults,
     resize: () => coordinator.call('Volume.resize', { sr, key, new_size: grown }, elsewhere),
+    limit: () => gfs2Sr(['volume', 'limit', key, '--requests', '50'], coordinator.environment, elsewhere),
+    limitsInTop: async () =>
+      JSON.parse((await gfs2Sr(['top', '--json'], environment)).stdout)[0].disks[0].limits,
     /** The sizes that the guest and xapi see. */
     async sizes() {
       const info = execFileSync('qemu-img', ['info', '--output=json', '-f', 'raw', device], {
@@ -101,6 +105,16 @@ it.for([
   await resize();
   expect(faults).toEqual([]);
   expect(await sizes()).toEqual([grown, grown]);
+});
+
+it('a disk gets its limits on its own host, or the command fails', async () => {
+  const { host, limit, limitsInTop } = await startDisk('qcow2');
+  const { plugin } = host;
+  host.plugin = () => Promise.reject(new Refusal('HOST_OFFLINE'));
+  expect(await limit()).toMatchObject({ exitCode: 1, stderr: expect.stringMatching(/not\s+confirmed/) });
+  host.plugin = plugin;
+  expect(await limit()).toMatchObject({ exitCode: 0 });
+  expect(await limitsInTop()).toEqual({ requests: 50, bytes: null });
 });
 
 it('fails unless the other host has grown the disk', async () => {
