@@ -52,7 +52,7 @@ export function makeTree(tree: string, time: number): void {
   const packages = unpackDebianPackages(debianPackages, join(build, 'debian'), join(build, 'debian-root'));
   carry(join(build, 'debian-root'), packages, program, join(build, 'Release/start'));
   copyExecutable(join(import.meta.dirname, 'setup'), join(folder, 'setup'));
-  for (const name of ['close-ports', 'hide-disks', 'pool-eject', 'vm-pre-shutdown'])
+  for (const name of ['close-ports', 'hide-disks', 'pool-eject', 'vm-hook'])
     copyExecutable(join(import.meta.dirname, name), join(folder, name));
   copyFileSync(join(import.meta.dirname, 'refuse-foreign'), join(folder, 'refuse-foreign'));
   for (const plugin of plugins) linkEntries(plugin, join(folder, 'plugins', plugin.kind));

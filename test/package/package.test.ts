@@ -131,6 +131,27 @@ it(
   },
 );
 
+it("the hooks of VMs understand xenopsd's arguments, with a fake gfs2-sr", long, async () => {
+  using root = makeBareRoot();
+  mkdirSync(join(root.path, 'etc/xapi.d'));
+  unpack(root);
+  mkdirSync(join(root.path, 'run/gfs2-iscsi-sr'), { recursive: true });
+  rmSync(join(root.path, 'usr/sbin/gfs2-sr'));
+  writeFileSync(join(root.path, 'usr/sbin/gfs2-sr'), '#!/bin/sh\necho "$@"; exit 2\n', { mode: 0o755 });
+  const events = ['shutdown hard-shutdown', 'shutdown clean-shutdown', 'migrate source', 'suspend suspend'];
+  // The order is that of execute_vm_hook in xenops_hooks.ml of xen-api.
+  const calls = events.map((event, index) =>
+    event.replace(
+      /(.*) (.*)/,
+      `bare /etc/xapi.d/vm-pre-$1/gfs2-iscsi-sr -vmuuid vm${index} -reason $2 -vmdomid 5`,
+    ),
+  );
+  expect(await root.run(calls.join('\n'))).toMatchObject({
+    exitCode: 0,
+    stderr: 'vm drain vm0\nvm unlimit vm2\nvm unlimit vm3\n',
+  });
+});
+
 it("renews the cluster's settings of systemd, and has a host without a cluster ask its pool", long, () => {
   using root = makeBareRoot();
   const [settings, due] = [
