@@ -24,6 +24,7 @@ import { powerCut } from './power-cut.ts';
 import { powerOff } from './power-off.ts';
 import { probe } from './probe.ts';
 import { race } from './race.ts';
+import { report } from './report.ts';
 import type { Scenario } from './scenario.ts';
 import { share } from './share.ts';
 import { storageFence } from './storage-fence.ts';
@@ -69,4 +70,5 @@ export const catalogue: readonly Scenario[] = [
   writeCache,
   fsck,
   validate,
+  report,
 ];

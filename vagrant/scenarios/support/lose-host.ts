@@ -45,6 +45,13 @@ export const powerCut: Fault = {
   relieve: ({ machine }) => machine.start(),
 };
 
+export const networkCut: Fault = {
+  what: 'is cut off from the others',
+  strike: ({ machine }) => machine.cut('lab-cluster', { carrier: 'kept' }),
+  relieve: ({ machine }) => machine.heal('lab-cluster'),
+  betweenHosts: true,
+};
+
 export const faults: readonly Fault[] = [
   powerCut,
   {
@@ -52,12 +59,7 @@ export const faults: readonly Fault[] = [
     strike: ({ machine }) => machine.freeze(),
     relieve: ({ machine }) => machine.thaw(),
   },
-  {
-    what: 'is cut off from the others',
-    strike: ({ machine }) => machine.cut('lab-cluster', { carrier: 'kept' }),
-    relieve: ({ machine }) => machine.heal('lab-cluster'),
-    betweenHosts: true,
-  },
+  networkCut,
   {
     what: 'is heard, and hears nobody',
     strike: ({ machine }) => machine.drop('lab-cluster', 'to-machine'),
