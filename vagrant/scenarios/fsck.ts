@@ -66,9 +66,12 @@ export const fsck: Scenario = {
       return 'after --block and a reset, it cannot attach the SR';
     });
     await step('the check', async () => {
-      const [before] = await target.changes([lun]);
+      // The target counts each flush as a write without sectors.
+      const changes = async () =>
+        (await target.changes([lun])).map(({ sectors, discards }) => [sectors, discards]);
+      const before = await changes();
       assert.match(await run(first, 1), /needs a repair/);
-      assert.deepEqual(await target.changes([lun]), [before]);
+      assert.deepEqual(await changes(), before);
       return 'finds the damage, and writes nothing';
     });
     await step('two repairs at once', async () => {
