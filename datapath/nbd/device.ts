@@ -6,7 +6,7 @@ import { waitsFor } from '../../src/call/deadline.ts';
 import { programName, readLines } from '../../src/proc.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
 import { findHolders } from '../block-device/holders.ts';
-import { deviceSize, disconnect, nbdKernel, setDisconnectOnClose, sizeOf } from './kernel.ts';
+import { deviceSize, disconnect, dropScheduler, nbdKernel, setDisconnectOnClose, sizeOf } from './kernel.ts';
 import {
   devicesOfXapi,
   hasClaimed,
@@ -65,7 +65,7 @@ export async function hasNbdDevices(): Promise<boolean> {
 /** As {@link hasNbdDevices}, and makes devices for the next disks, so that their activations are short. */
 export async function prepareNbdDevices(): Promise<boolean> {
   if (!(await hasNbdDevices())) return false;
-  makeDevices(nbdKernel);
+  for (const number of makeDevices(nbdKernel)) dropScheduler(number);
   return true;
 }
 
@@ -91,7 +91,10 @@ export async function connectNbd(
   );
   const device = { number, size, socket, client: nbdKernel.clientOf(number) ?? '' };
   const found = sizeOf(number);
-  if (found === deviceSize(size)) return device;
+  if (found === deviceSize(size)) {
+    dropScheduler(number);
+    return device;
+  }
   await dropNbd(device);
   throw new PluginError(
     'NbdFailed',

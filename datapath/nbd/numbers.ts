@@ -32,14 +32,15 @@ const fewDisks = 100;
  * Makes the devices for xapi, and spare ones for our next disks.
  *
  * The module may have been loaded with fewer devices, and disks of earlier versions may run on them.
+ *
+ * @returns the numbers of the spare ones.
  */
-export function makeDevices(kernel: NbdKernel): void {
+export function makeDevices(kernel: NbdKernel): readonly number[] {
   makeDevicesOfXapi(kernel);
   const numbers = unclaimedNumbers();
-  for (let count = 0; count < spareDevices; count++) {
-    const number = numbers.next().value;
-    if (!kernel.exists(number)) kernel.make(number);
-  }
+  const spare = Array.from({ length: spareDevices }, () => numbers.next().value);
+  for (const number of spare) if (!kernel.exists(number)) kernel.make(number);
+  return spare;
 }
 
 /** Makes the devices for xapi, once after the module was loaded. */

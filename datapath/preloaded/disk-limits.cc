@@ -66,10 +66,10 @@ __attribute__((tls_model("initial-exec"))) __thread struct {
   int64_t held_until;
 } state;
 
-// The clock of /proc/uptime.
-int64_t Now() {
+// The default is the clock of /proc/uptime.
+int64_t Now(clockid_t clock = CLOCK_BOOTTIME) {
   timespec now;
-  clock_gettime(CLOCK_BOOTTIME, &now);
+  clock_gettime(clock, &now);
   return now.tv_sec * kSecond + now.tv_nsec;
 }
 
@@ -84,12 +84,14 @@ bool ReadNumbers(const char* file, int64_t (&numbers)[2]) {
   return length > 0;
 }
 
-void ReadLimits(int64_t now) {
+void ReadLimits() {
+  // Disks without limits pay only for this clock, which needs no system call, also under Xen.
+  const int64_t now = Now(CLOCK_MONOTONIC_COARSE);
   if (now < state.next_read) return;
   state.next_read = now + kInterval;
   int64_t limits[2], lifted[2];
   if (!ReadNumbers(limits_file, limits)) return;
-  const bool is_lifted = ReadNumbers(lifted_file, lifted) && now / kSecond < lifted[0];
+  const bool is_lifted = ReadNumbers(lifted_file, lifted) && Now() / kSecond < lifted[0];
   state.requests.Set(is_lifted ? 0 : limits[0]);
   state.bytes.Set(is_lifted ? 0 : limits[1]);
 }
@@ -123,9 +125,10 @@ __attribute__((constructor)) void Start() {
 bool IsTooEarly(int descriptor, const msghdr* message) {
   const size_t size = HeaderSize(message);
   if (size == 0) return false;
-  const int64_t now = Now();
-  ReadLimits(now);
+  ReadLimits();
   const int64_t due = state.requests.due > state.bytes.due ? state.requests.due : state.bytes.due;
+  if (due == 0) return false;
+  const int64_t now = Now();
   if (due <= now) return false;
   Request next;
   if (!IsRequest(next, recv(descriptor, &next, size, MSG_PEEK | MSG_DONTWAIT))) return false;
@@ -133,7 +136,7 @@ bool IsTooEarly(int descriptor, const msghdr* message) {
   pollfd closed = {descriptor, 0, 0};
   if (poll(&closed, 1, 0) > 0) return false;
   if (!IsHeld(descriptor) && state.held_count < kClients) state.held[state.held_count++] = descriptor;
-  state.held_until = due < state.next_read ? due : state.next_read;
+  state.held_until = due < now + kInterval ? due : now + kInterval;
   return true;
 }
 
