@@ -74,7 +74,7 @@ docs: node_modules/.installed
 asan: build/Release/.built packages
 	native/test/asan.sh
 
-bench: root build/installed packages
+bench: root build/installed packages $(if $(filter guest,$(BENCH)),build/lab-package/.built lab-packages)
 	@packaging/debian-packages $(BENCH_PACKAGES)
 	$(NODE) bench/run.ts $(or $(SIZE),full) $(BENCH)
 

@@ -2,7 +2,7 @@
  * Runs the benchmarks, prints their figures and keeps them in bench/figures: `run.ts [SIZE [BENCHMARK...]]`.
  *
  * SIZE is that of the benchmarks of scale and datapaths, `full` or `quick`; all benchmarks run unless some are named, but
- * `lab`, which needs a lab that is up.
+ * `lab`, which needs a lab that is up, and `guest`, which needs its box.
  * Figures of a quick run are no figures to keep, and go to build/figures.
  */
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -13,6 +13,7 @@ import { benchChangedBlocks } from './changed-blocks.ts';
 import { drawCharts } from './chart.ts';
 import { benchCrowd } from './crowd.ts';
 import { benchDatapath, datapathScales } from './datapath.ts';
+import { benchGuest, type GuestFigures } from './guest/index.ts';
 import { benchImport } from './import.ts';
 import { benchLabDisks } from './lab-disks.ts';
 import type { Comparison, RateComparison } from './measure.ts';
@@ -106,13 +107,21 @@ const benchmarks: Readonly<Record<string, () => Promise<void>>> = {
     printRates('requests a second', rates);
     printRates("requests a second of the server's processor time", processorRates);
   },
+  guest: async () => {
+    const loads: Record<string, Readonly<Record<string, GuestFigures>>> = {};
+    await benchGuest(onDisk, (title, figures) => {
+      loads[title] = figures;
+      printGuest(title, figures);
+    });
+    keep('guest', {}, { loads });
+  },
   lab: async () => {
     const rates = await benchLabDisks();
     keep('lab-disks', {}, { rates });
     printRates('requests a second', rates);
   },
 };
-const withoutLab = Object.keys(benchmarks).filter((name) => name !== 'lab');
+const withoutLab = Object.keys(benchmarks).filter((name) => name !== 'lab' && name !== 'guest');
 for (const name of named.length === 0 ? withoutLab : named) {
   const benchmark = benchmarks[name];
   if (benchmark === undefined) {
@@ -148,6 +157,18 @@ function printRates(unit: string, rates: Readonly<Record<string, RateComparison>
         `  ${what.padEnd(14)} ${rate.toFixed(0).padStart(7)}  ${ratios[what]} x (half of them ${from} to ${to})\n`,
       );
     }
+  }
+}
+
+function printGuest(title: string, figures: Readonly<Record<string, GuestFigures>>): void {
+  process.stdout.write(`\n${title}\n`);
+  const baseline = figures['logical volume'];
+  for (const [way, { rate, bytes, flushes }] of Object.entries(figures)) {
+    const ratio = (peer: GuestFigures | undefined): string =>
+      peer === undefined ? '-' : (rate / peer.rate).toFixed(2);
+    process.stdout.write(
+      `  ${way.padEnd(14)} ${String(rate).padStart(6)}  ${ratio(baseline)} of the volume, ${ratio(figures.tapdisk3)} of tapdisk3; LUN: ${bytes} x the bytes, ${flushes} flushes\n`,
+    );
   }
 }
 
