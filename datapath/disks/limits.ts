@@ -1,7 +1,9 @@
 /** The limits of a running disk. Its process reads them from two files in its folder; see preloaded/disk-limits.cc. */
 import { existsSync } from 'node:fs';
 import { writeFileAtomically } from '../../src/atomic-file.ts';
+import { log } from '../../src/posix/log.ts';
 import { hostUptime, readText } from '../../src/proc.ts';
+import { messageOf } from '../../src/text/error-message.ts';
 import { processPaths } from './paths.ts';
 
 /** The most that a disk's users get each second, for reads and writes together. An absent number means no limit. */
@@ -54,7 +56,8 @@ export function liftLimits(key: string, seconds: number): void {
   try {
     writeFileAtomically(lifted, `${Math.ceil((hostUptime() ?? 0) + seconds)}\n`);
   } catch (error) {
-    // Otherwise the disk has stopped meanwhile.
-    if (existsSync(folder)) throw error;
+    // A disk must be able to stop, also while /run is full.
+    if (existsSync(folder))
+      log('error', `the limits of the disk in ${folder} still apply: ${messageOf(error)}`);
   }
 }
