@@ -75,7 +75,7 @@ export class Lun {
     };
   }
 
-  /** Makes an SR in a folder, whose images are on a gfs2 of some bytes. A shared SR would need a cluster. */
+  /** Makes an SR in a folder, and mounts a gfs2 for its images. A shared SR would need a cluster. */
   async sr(size: number, format: 'qcow2' | 'raw'): Promise<Way> {
     const [volume, sr] = [await this.#volume(size), crypto.randomUUID()];
     const path = `/run/${sr}`;

@@ -1,4 +1,4 @@
-/** An emulated machine with Xen, a dom0 and a guest, whose clock counts instructions. */
+/** An emulated machine with Xen, a dom0 and a guest. The machine's clock counts instructions. */
 import { type ChildProcessWithoutNullStreams, execFileSync, spawn } from 'node:child_process';
 import { appendFileSync, copyFileSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
