@@ -315,6 +315,15 @@ export const commands: Readonly<Record<string, Command>> = {
     ],
     run: async (args, terminal) => (await import('./volume/tree.ts')).tree(args, terminal),
   },
+  'volume convert': {
+    usage: 'VOLUME --to fast|thin [--json]',
+    summary: 'Make a stopped disk fast or thin',
+    options: { '--to': 'fast: raw, with its full size. thin: qcow2, with only its data', ...json },
+    details: [
+      'VOLUME is the uuid of the disk. It keeps that and its snapshots. The SR needs space for a copy.',
+    ],
+    run: async (args, terminal) => (await import('./volume/convert.ts')).convert(args, terminal),
+  },
   'volume limit': {
     usage: 'VOLUME [--requests NUMBER] [--bytes SIZE] [--json]',
     summary: 'Show or set the limits of a disk, also while its VM runs',

@@ -208,7 +208,7 @@ function unknownOperation(id: string): PluginError {
 function unsupported({ path }: Disk): PluginError {
   return new PluginError(
     'CopyUnsupported',
-    `The disk of the image ${path} cannot be copied while it runs. Only qcow2 disks, and disks on iSCSI targets that are not sharable, can. Shut its VM down, and copy the VM (xe vm-copy).`,
+    `The disk of the image ${path} cannot be copied while it runs. Only qcow2 disks, raw volumes, and disks on iSCSI targets can, unless they are sharable. Shut its VM down, and copy the VM (xe vm-copy).`,
   );
 }
 

@@ -4,7 +4,12 @@
  */
 
 import { lunFaultPoints } from '../volume/providers/lun/fault-points.ts';
-import { imageFaultPoints, remapFaultPoints, runningFaultPoints } from '../volume/trees/fault-points.ts';
+import {
+  imageFaultPoints,
+  rawFaultPoints,
+  remapFaultPoints,
+  runningFaultPoints,
+} from '../volume/trees/fault-points.ts';
 import { mergeFaultPoints, runningMergeFaultPoints } from '../volume/trees/merge-fault-points.ts';
 
 const { adopt, fsck, ...srs } = lunFaultPoints;
@@ -14,6 +19,7 @@ const all = {
   fsck,
   images: imageFaultPoints,
   merges: mergeFaultPoints,
+  raw: rawFaultPoints,
   running: {
     snapshot: runningFaultPoints['live-snapshot'],
     resize: runningFaultPoints['live-resize'],

@@ -60,7 +60,16 @@ export type RecordGuard<R extends ActivationRecord> = (value: ActivationRecord) 
 export interface ActivationState<R extends ActivationRecord> {
   read(): R | undefined;
   write(record: R): void;
+  /** Replaces the record by one of another datapath. This state has no record afterwards. */
+  handOver(record: ActivationRecord): void;
   remove(): void;
+}
+
+/** Another datapath runs the disk. The caller may look for it, and repeat its work there. */
+export class SchemeChanged extends PluginError {
+  constructor(path: string) {
+    super('VolumeInUse', `The disk of the image ${path} has just got another image. Repeat the call.`);
+  }
 }
 
 /**
@@ -79,7 +88,7 @@ export function diskKey(scheme: string, { path, disk }: FileUri): string {
  * Runs an action on an image. No other call on this host works on the image meanwhile.
  *
  * @param timeout milliseconds to wait for another call on the image; 30 s by default.
- * @throws PluginError `LockTimeout` after that.
+ * @throws PluginError `LockTimeout` after that; SchemeChanged.
  */
 export async function withActivationState<T, R extends ActivationRecord>(
   key: string,
@@ -93,17 +102,28 @@ export async function withActivationState<T, R extends ActivationRecord>(
   const held = await lockFolder(folder, path, timeout);
   const file = join(folder, 'state.json');
   let indexed: string | undefined;
+  const write = (record: ActivationRecord): void =>
+    withStateError(() => {
+      if (record.path !== indexed) indexRecord(key, record.path);
+      indexed = record.path;
+      // The name can be fixed, because only the holder of the lock writes. It replaces the file of a call
+      // that died.
+      writeFileSync(`${file}.new`, JSON.stringify(record), { mode: 0o600 });
+      renameSync(`${file}.new`, file);
+    });
+  // Only a URI with a uuid has the same key in several datapaths.
+  const isOfOther = (): boolean => {
+    const record = readRecord(file, isRecord);
+    return record?.disk !== undefined && !isOurs(record);
+  };
   const state: ActivationState<R> = {
     read: () => readRecord(file, isOurs),
-    write: (record) =>
-      withStateError(() => {
-        if (record.path !== indexed) indexRecord(key, record.path);
-        indexed = record.path;
-        // The name can be fixed, because only the holder of the lock writes. It replaces the file of a call
-        // that died.
-        writeFileSync(`${file}.new`, JSON.stringify(record), { mode: 0o600 });
-        renameSync(`${file}.new`, file);
-      }),
+    write,
+    handOver(record) {
+      const before = state.read()?.path;
+      write(record);
+      if (before !== undefined) unindexRecord(key, before);
+    },
     remove() {
       const recorded = state.read()?.path;
       rmSync(file, { force: true });
@@ -112,9 +132,10 @@ export async function withActivationState<T, R extends ActivationRecord>(
     },
   };
   try {
+    if (isOfOther()) throw new SchemeChanged(path);
     return await work(state);
   } finally {
-    if (state.read() === undefined) removeFolder(folder);
+    if (state.read() === undefined && !isOfOther()) removeFolder(folder);
     closeSync(held);
   }
 }

@@ -7,9 +7,11 @@ import {
   type ActivationState,
   diskKey,
   type RecordGuard,
+  SchemeChanged,
 } from './activation-state.ts';
 import type { CopyRecord, CopyState } from './copies.ts';
 import { type FileUri, parseFileUri } from './file-uri.ts';
+import { tolerate } from './lossy.ts';
 import type { DiskMeters } from './meters.ts';
 import type { RemoteExport } from './remote-export.ts';
 import type { RunningDisk } from './running-disk.ts';
@@ -154,8 +156,10 @@ export interface DiskDriver<R extends ActivationRecord, Server> {
    * @returns the new record.
    */
   addDevice?(disk: Disk, record: R, state: ActivationState<R>): Promise<R>;
+  /** Completes a change of the disk's server whose call has died. The record may then belong to another driver. */
+  settle?(disk: Disk, record: R, state: ActivationState<R>): Promise<void>;
   /** Operations on an active disk that is written. First completes the work of calls that died. */
-  control?(disk: Disk, server: Server, record: R): Promise<RunningDisk>;
+  control?(disk: Disk, server: Server, record: R, state: ActivationState<R>): Promise<RunningDisk>;
   /**
    * Flushes a disk, stops its server and releases its locks.
    *
@@ -203,7 +207,7 @@ export function recordedDisk(scheme: string, key: string, { path, sharable }: Ac
  * without a server, and stops a server without a domain.
  *
  * @returns undefined if the disk is not active.
- * @throws PluginError `DeviceInUse`, `FlushFailed`.
+ * @throws PluginError `DeviceInUse`, `FlushFailed`; SchemeChanged.
  */
 export async function reconcile<R extends ActivationRecord, Server>(
   driver: DiskDriver<R, Server>,
@@ -214,7 +218,13 @@ export async function reconcile<R extends ActivationRecord, Server>(
   const record = state.read();
   if (record === undefined) return undefined;
   const server = await driver.find(disk, record);
-  if (server !== undefined && driver.serves(server) && record.domains.length > 0) return { record, server };
+  if (server !== undefined && driver.serves(server) && record.domains.length > 0) {
+    if (driver.settle === undefined) return { record, server };
+    await tolerate(lossy, async () => await driver.settle?.(disk, record, state));
+    const settled = state.read();
+    if (settled === undefined) throw new SchemeChanged(disk.path);
+    return { record: settled, server };
+  }
   if (server !== undefined) await driver.stop(disk, server, record, lossy);
   await forget(driver, disk, state);
   return undefined;

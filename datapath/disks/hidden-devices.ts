@@ -22,6 +22,16 @@ export function hideDevices(key: string, devices: readonly string[]): void {
   for (const name of present) if (!names.includes(name)) rmSync(join(folder, name), { force: true });
 }
 
+/** Hides a device beside the others of a disk. */
+export function hideDevice(key: string, device: string): void {
+  for (const name of withPartitions(device)) link(join(root, key), name);
+}
+
+/** Shows one device of a disk again. Call this after it is free. */
+export function unhideDevice(key: string, device: string): void {
+  for (const name of withPartitions(device)) rmSync(join(root, key, name), { force: true });
+}
+
 /** Shows all devices of a disk again. Call this after they are free. */
 export function unhideDevices(key: string): void {
   rmSync(join(root, key), { recursive: true, force: true });

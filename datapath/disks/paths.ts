@@ -6,13 +6,14 @@
  *   qmp       the control socket of the process
  *   log       the output of the process
  *   growing   exists while a call grows the disk, which is not served for a moment then
+ *   switching exists while a call moves the disk's map from or to a loop device
  *   may-fail  exists in that moment, after all writes of the disk's users: writes without space then fail at once
  *   paused    exists while the disk is paused, because its storage is full
  *   hang-up   a pipe: opening it makes the process end the connections of its clients, and rename it to hung-up
  *   limits    requests and bytes a second, 0 for no limit
  *   lifted    the uptime until which the limits do not apply
  *   caches    the memory for the tables of its images; see cache-budget.ts
- *   devices   NBD devices that replaced the disk's first one, if the kernel cannot grow NBD devices
+ *   devices   NBD devices that replaced the disk's first one when it grew
  */
 import { join } from 'node:path';
 import { hostPaths } from '../../src/host-paths.ts';
@@ -24,6 +25,7 @@ export interface ProcessPaths {
   readonly qmp: string;
   readonly log: string;
   readonly growing: string;
+  readonly switching: string;
   readonly mayFail: string;
   readonly paused: string;
   readonly hangUp: string;
@@ -44,6 +46,7 @@ export function processPaths(key: string): ProcessPaths {
     qmp: join(folder, 'qmp'),
     log: join(folder, 'log'),
     growing: join(folder, 'growing'),
+    switching: join(folder, 'switching'),
     mayFail: join(folder, 'may-fail'),
     paused: join(folder, 'paused'),
     hangUp: join(folder, 'hang-up'),

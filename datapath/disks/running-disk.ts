@@ -39,6 +39,8 @@ export interface MergeOptions {
  * the disk. Only the function that {@link DiskMerging.begin} returns works without that state.
  */
 export interface RunningDisk {
+  /** The image that the disk writes. After a call that died, this can be the raw parent of the volume's empty image. */
+  readonly path?: string;
   /**
    * Whether a user relies on a mirror of the disk. A snapshot ends that, because xapi gives up a mirror by a
    * snapshot.
@@ -53,7 +55,7 @@ export interface RunningDisk {
   recover?(): Promise<void> | void;
   /**
    * Prepares an empty image that builds on the disk's current one. The caller then gives the new image the
-   * name of the current one, and calls `switch`.
+   * name of the current one, and calls `switch`. Above a raw image, the new one keeps its name, and the disk gets its scheme.
    *
    * @param freesSpace whether the image is for a merge. A paused disk then takes it, too.
    * @throws PluginError `SwitchFailed`, `DiskUnresponsive`; NumberedError `SRFull` if the disk is paused.
@@ -70,6 +72,14 @@ export interface RunningDisk {
   grow?(bytes: bigint, growFile: () => Promise<void> | void): Promise<void>;
   /** Merges images that the disk builds on. The disk's own image is never merged. */
   readonly merging?: DiskMerging;
+  /**
+   * Lets the kernel serve the raw parent of the disk's image, in place of the disk's process. The process keeps the lock of its image
+   * until the next `recover`. Absent if the disk has users that need the process.
+   *
+   * @param empty writes the disk's image into the parent, and replaces its file by an empty image. The disk's users wait meanwhile.
+   * @throws as `empty`; PluginError `LoopFailed`, `CommandFailed`, `FlushFailed`. The disk continues then.
+   */
+  returnToKernel?(parent: string, empty: (direct: boolean) => Promise<void>): Promise<void>;
 }
 
 /** Merges images below a running disk. */
@@ -90,11 +100,18 @@ export interface DiskMerging {
   /**
    * Completes a written merge: the disk then builds on the parent, and closes the child.
    *
-   * @param replace gives the parent's file the child's name, durably.
+   * @param replace makes the files and the catalog agree with that, durably.
    * @returns false if the merge was cancelled meanwhile. Nothing has changed then.
    * @throws PluginError `MergeFailed`, `SwitchFailed`, `DiskUnresponsive`; as `replace`.
    */
-  end(pair: MergePair, replace: () => void): Promise<boolean>;
+  end(pair: MergePair, replace: () => Promise<void> | void): Promise<boolean>;
+  /**
+   * Writes the name of a raw parent into an image's header, durably.
+   *
+   * @returns false unless the disk has the image open, and already reads that parent in place of the named one.
+   * @throws PluginError `MergeFailed`, `DiskUnresponsive`, `ImageToolFailed`.
+   */
+  nameParent?(pair: MergePair): Promise<boolean>;
   /** Cancels the running merge, if any. The child hides the data that was already written to the parent. */
   giveUp(): Promise<void>;
 }

@@ -41,13 +41,15 @@ export async function letRequestsPass(disk: WrittenDisk): Promise<void> {
 }
 
 /**
- * Serves a disk again if a call died while it grew the disk, because the disk's users wait. Skips a disk with
+ * Serves a disk again if a call died while it had the disk's map suspended, because the disk's users wait. Skips a disk with
  * a call at work, because that call does the same.
  */
 export async function serveIdleDisk(disk: WrittenDisk): Promise<void> {
-  if (disk.pid === undefined || !existsSync(processPaths(disk.key).growing)) return;
+  const { growing, switching } = processPaths(disk.key);
+  if (disk.pid === undefined || !(existsSync(growing) || existsSync(switching))) return;
   await unlessAtWork(disk, async () => {
-    await disk.serveAgain();
+    // A call may have changed the record since the disk was listed.
+    await listWrittenDisks([disk.key])[0]?.serveAgain();
     return true;
   });
 }

@@ -12,6 +12,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { waitsFor } from '../../src/call/deadline.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
 import { describeHolders } from '../block-device/holders.ts';
+import { mapAbove } from '../map/map.ts';
 import { freeLoop, loopPath, openLoop } from './control.ts';
 import { type LoopStatus, loopFlags, loopIoctls, loopRequests } from './ioctls.ts';
 
@@ -39,6 +40,11 @@ export interface LoopIdentity {
   readonly name: string;
   /** The file. */
   readonly path: string;
+}
+
+/** The identity of a disk's loop device. */
+export function loopIdentity({ key, path }: { readonly key: string; readonly path: string }): LoopIdentity {
+  return { name: `gfs2-sr:${key}`, path };
 }
 
 /**
@@ -111,7 +117,7 @@ export function bindInSteps(device: number, image: number, name: string): number
   const loop = loopIoctls();
   const bound = loop.control(device, loopRequests.setFd, image);
   if (bound < 0) return bound;
-  const named = loop.setStatus(device, name, 0);
+  const named = loop.setStatus(device, name, 0, 0);
   if (named < 0) {
     loop.control(device, loopRequests.clearFd, 0);
     return named;
@@ -184,7 +190,7 @@ export async function unbindLoop(number: number, identity: LoopIdentity, timeout
     if (performance.now() >= end) {
       throw new PluginError(
         'DeviceInUse',
-        `${loopPath(number)} of the image ${identity.path} is still in use by ${describeHolders(`loop${number}`)}. Stop that use, and repeat the call.`,
+        `${loopPath(number)} of the image ${identity.path} is still in use by ${describeHolders(mapAbove(`loop${number}`)?.node ?? `loop${number}`)}. Stop that use, and repeat the call.`,
       );
     }
     await sleep(wait);

@@ -17,7 +17,7 @@ interface LoopIoctls {
   control(fd: number, request: number, argument: number): number;
   /** LOOP_CONFIGURE, since Linux 5.8. */
   configure(loop: number, image: number, name: string, blockSize: number, flags: number): number;
-  setStatus(loop: number, name: string, flags: number): number;
+  setStatus(loop: number, name: string, flags: number, keySize: number): number;
   getStatus(loop: number): LoopStatus | number;
   makeNode(path: string, minor: number): number;
 }

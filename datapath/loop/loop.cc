@@ -4,7 +4,7 @@
 //
 //   control(fd, request, argument) -> the ioctl's result; for requests that take an integer
 //   configure(loop, image, name, blockSize, flags) -> 0; LOOP_CONFIGURE, since Linux 5.8
-//   setStatus(loop, name, flags) -> 0; LOOP_SET_STATUS64
+//   setStatus(loop, name, flags, keySize) -> 0; LOOP_SET_STATUS64
 //   getStatus(loop) -> { device, inode, flags, name } of what the loop device is bound to
 //   makeNode(path, minor) -> 0; mknod(2) of a loop device's node
 #include <errno.h>
@@ -112,7 +112,8 @@ napi_value SetStatus(napi_env env, napi_callback_info info) {
   const int64_t loop = arguments.Integer(0);
   const std::string name = arguments.Text(1);
   loop_info64 information = Information(name, arguments.Integer(2));
-  if (!arguments.Check("setStatus(loop, name, flags) takes integers and a string")) return nullptr;
+  information.lo_encrypt_key_size = static_cast<__u32>(arguments.Integer(3));
+  if (!arguments.Check("setStatus(loop, name, flags, keySize) takes integers and a string")) return nullptr;
   return Integer(env, Ioctl(loop, LOOP_SET_STATUS64, &information));
 }
 

@@ -6,6 +6,7 @@ import { waitsFor } from '../../src/call/deadline.ts';
 import { programName, readLines } from '../../src/proc.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
 import { findHolders } from '../block-device/holders.ts';
+import type { LowerDevice } from '../map/map.ts';
 import { deviceSize, disconnect, dropScheduler, nbdKernel, setDisconnectOnClose, sizeOf } from './kernel.ts';
 import {
   devicesOfXapi,
@@ -34,6 +35,11 @@ export interface NbdDevice {
 /** `/dev/nbd<number>`. */
 export function nbdPath({ number }: NbdDevice): string {
   return `/dev/nbd${number}`;
+}
+
+/** The device as a map needs it. */
+export function asLower({ number, size }: NbdDevice): LowerDevice {
+  return { name: `nbd${number}`, size };
 }
 
 /** Whether the kernel's module is loaded. */

@@ -1,5 +1,4 @@
 /** The block device of a disk that a process serves, as the disk's record describes it. */
-import { randomBytes } from 'node:crypto';
 import { basename } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { faultPoint } from '../../src/fault-point.ts';
@@ -12,6 +11,17 @@ import { flushFile } from '../disks/flush.ts';
 import { hideDevices, unhideDevices } from '../disks/hidden-devices.ts';
 import { lossyTimeout, tolerate } from '../disks/lossy.ts';
 import {
+  createMap,
+  devicesBelow,
+  hasMaps,
+  mapAbove,
+  mapDevice,
+  newMapName,
+  removeMap,
+  removeUnusedMap,
+} from '../map/map.ts';
+import {
+  asLower,
   connectNbd,
   dropNbd,
   dropUnusedNbd,
@@ -21,18 +31,15 @@ import {
   type NbdServer,
   nbdPath,
 } from './device.ts';
-import type { DeviceChange } from './device-change.ts';
 import { deviceSize, disconnect } from './kernel.ts';
-import { createMap, devicesBelow, hasMaps, mapAbove, mapDevice, removeMap, removeUnusedMap } from './map.ts';
-import { canReconfigure, reconfiguration } from './reconfigure.ts';
-import { laterDevices, remapping } from './remap.ts';
+import { laterDevices } from './remap.ts';
 
 /** Milliseconds for the users of a device to close it. */
 const closeTimeout = 5_000;
 
 /** A disk's block device, or one that will be connected. */
 export interface DiskDevice extends NbdDevice {
-  /** The device-mapper device on top, which users open instead if the kernel cannot give NBD devices every size at any time. */
+  /** The map in front, which users open instead. Absent if the disk is only read, or if the host has no device-mapper. */
   readonly map?: string;
   /** The kernel's name of the map, such as `dm-3`. Absent until the map exists, and in records of earlier versions. */
   readonly mapNode?: string | undefined;
@@ -52,9 +59,10 @@ export async function connectDevice(
   note: (device: DiskDevice) => void,
 ): Promise<DiskDevice> {
   let map: Pick<DiskDevice, 'map'> = {};
+  const canChange = canGrow && (await hasMaps());
   const connected = await connectNbd(server, (chosen) => {
-    // The name is random, because a map that lost its disk may still exist.
-    if (needsMap(chosen.size, canGrow)) map = { map: `gfs2-sr-${randomBytes(8).toString('hex')}` };
+    // A map also hides the end of an NBD device that is larger than its disk.
+    if (canChange || deviceSize(chosen.size) !== chosen.size) map = { map: newMapName() };
     note({ ...chosen, ...map });
     hideDevices(key, [`nbd${chosen.number}`]);
     faultPoint('activate.chosen');
@@ -62,10 +70,10 @@ export async function connectDevice(
   let device: DiskDevice = { ...connected, ...map };
   faultPoint('activate.connected');
   note(device);
-  if (device.map !== undefined) await createMap(device.map, device, server.readOnly);
+  if (device.map !== undefined) await createMap(device.map, asLower(device), server.readOnly);
   faultPoint('activate.mapped');
   if (device.map !== undefined) {
-    device = { ...device, mapNode: mapAbove(device.map, device) };
+    device = { ...device, mapNode: mapAbove(asLower(device).name)?.node };
     note(device);
   }
   publishDevice(key, device);
@@ -73,20 +81,10 @@ export async function connectDevice(
   return device;
 }
 
-/** A missing dmsetup only prevents growth, unless the NBD device is larger than its disk. */
-function needsMap(size: number, canGrow: boolean): boolean {
-  return deviceSize(size) !== size || (canGrow && !canReconfigure() && hasMaps());
-}
-
 /** The path of a disk's device. */
 export function devicePath(device: DiskDevice): string {
   const map = findMap(device);
   return map === undefined ? nbdPath(device) : `/dev/${map}`;
-}
-
-/** Selects how a disk's device is changed while it is in use. */
-export function deviceChange(key: string, device: DiskDevice): DeviceChange {
-  return device.map === undefined ? reconfiguration(device) : remapping(key, device.map, device);
 }
 
 /** Makes sure that the users of an active disk find its block device, if it has one. */

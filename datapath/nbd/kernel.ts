@@ -1,6 +1,7 @@
 /** The kernel's NBD client: its commands (linux/nbd-netlink.h; drivers/block/nbd.c) and its files in /sys. */
 import { existsSync, writeFileSync } from 'node:fs';
 import { constants, release } from 'node:os';
+import { isBefore } from '../../src/kernel-version.ts';
 import { type Attribute, NetlinkRefusal, nested, u32, u64, withFamily } from '../../src/netlink/generic.ts';
 import { log } from '../../src/posix/log.ts';
 import { readText } from '../../src/proc.ts';
@@ -13,7 +14,7 @@ const { EBUSY, EINVAL } = constants.errno;
 /** NBD_CMD_*. */
 const commands = { connect: 1, disconnect: 2, reconfigure: 3 } as const;
 /** NBD_ATTR_*. */
-export const attributes = {
+const attributes = {
   index: 1,
   size: 2,
   blockSize: 3,
@@ -21,7 +22,6 @@ export const attributes = {
   serverFlags: 5,
   clientFlags: 6,
   sockets: 7,
-  deadTimeout: 8,
 } as const;
 /** NBD_SOCK_ITEM and NBD_SOCK_FD. */
 const [socketItem, socketFd] = [1, 1];
@@ -78,12 +78,6 @@ export function deviceSize(diskSize: number, kernel = release()): number {
   return isBefore(5, 3, kernel) ? Math.ceil(diskSize / 1024) * 1024 : diskSize;
 }
 
-/** Whether a kernel is older than a version of Linux. */
-export function isBefore(major: number, minor: number, kernel = release()): boolean {
-  const [first = 0, second = 0] = kernel.split('.').map(Number);
-  return first < major || (first === major && second < minor);
-}
-
 /** The bytes of a device. */
 export function sizeOf(number: number): number {
   return Number(readText(`/sys/block/nbd${number}/size`) ?? 0) * 512;
@@ -119,13 +113,8 @@ export function setDisconnectOnClose(number: number, isOn: boolean): boolean {
   return execute(commands.reconfigure, number, [flags], [EINVAL]);
 }
 
-/** Changes a connected device. */
-export function reconfigure(number: number, changes: readonly Attribute[]): void {
-  execute(commands.reconfigure, number, changes);
-}
-
 /** The attribute that passes a connection to the kernel. */
-export function socketAttribute(fd: number): Attribute {
+function socketAttribute(fd: number): Attribute {
   return nested(attributes.sockets, [nested(socketItem, [u32(socketFd, fd)])]);
 }
 

@@ -1,5 +1,5 @@
 /**
- * Changes a disk's block device that is a map: connects another NBD device, and moves the map to it.
+ * Grows the map of a disk: connects another NBD device, and moves the map to it. Each step can be repeated, also after a call that died.
  *
  * A file in the disk's folder lists these NBD devices, so that a call that dies leaves none behind.
  */
@@ -9,9 +9,8 @@ import { faultPoint } from '../../src/fault-point.ts';
 import { readText } from '../../src/proc.ts';
 import { hideDevices } from '../disks/hidden-devices.ts';
 import { processPaths } from '../disks/paths.ts';
-import { connectNbd, countClients, dropNbd, type NbdDevice } from './device.ts';
-import type { DeviceChange } from './device-change.ts';
-import { clearMap, loadMap, numberBelow, resumeMap, suspendMap } from './map.ts';
+import { clearMap, deviceBelow, loadMap, resumeMap } from '../map/map.ts';
+import { asLower, connectNbd, countClients, dropNbd, type NbdDevice } from './device.ts';
 
 /** The NBD devices of a disk, except the one in its record. */
 interface LaterDevices {
@@ -22,42 +21,40 @@ interface LaterDevices {
 }
 
 /**
- * Changes a map that the disk's users have open.
+ * Leads a suspended map to the server's current export, and resumes it. A connection that has survived stays.
  *
  * @param first the NBD device in the disk's record.
+ * @param name of the server's export.
+ * @throws PluginError `NbdFailed`, `CommandFailed`.
  */
-export function remapping(key: string, map: string, first: NbdDevice): DeviceChange {
+export async function remap(key: string, map: string, first: NbdDevice, name: string): Promise<void> {
   const { socket } = first;
-  /** Disconnects all NBD devices except the one in use. */
-  const dropOthers = async (): Promise<readonly NbdDevice[]> => {
-    const current = await numberBelow(map);
-    const all = [first, ...laterDevices(key).devices];
-    for (const device of all) if (device.number !== current) await dropNbd(device);
-    return all.filter(({ number }) => number === current).slice(-1);
-  };
-  return {
-    require() {},
-    suspend: () => suspendMap(map),
-    async reconnect(name) {
-      const { devices, isMoving } = laterDevices(key);
-      if (isMoving && (await numberBelow(map)) === devices.at(-1)?.number) return;
-      await clearMap(map);
-      const kept = await dropOthers();
-      if (!isMoving && countClients(socket) > 0) return;
-      const server = { socket, name, readOnly: false };
+  const { devices, isMoving } = laterDevices(key);
+  const last = devices.at(-1);
+  if (!(isMoving && last !== undefined && (await deviceBelow(map)) === asLower(last).name)) {
+    await clearMap(map);
+    const kept = await dropOthers(key, map, first);
+    if (isMoving || countClients(socket) === 0) {
       const note = (device: NbdDevice): void =>
         noteDevices(key, { devices: [...kept, device], isMoving: true });
-      const next = await connectNbd(server, note);
+      const next = await connectNbd({ socket, name, readOnly: false }, note);
       note(next);
       faultPoint('live-resize.next-connected');
-      await loadMap(map, next);
-    },
-    async resume() {
-      await resumeMap(map);
-      faultPoint('live-resize.resumed');
-      noteDevices(key, { devices: await dropOthers(), isMoving: false });
-    },
-  };
+      await loadMap(map, asLower(next));
+    }
+  }
+  faultPoint('live-resize.connected');
+  await resumeMap(map);
+  faultPoint('live-resize.resumed');
+  noteDevices(key, { devices: await dropOthers(key, map, first), isMoving: false });
+}
+
+/** Disconnects all NBD devices except the one in use, and returns that one. */
+async function dropOthers(key: string, map: string, first: NbdDevice): Promise<readonly NbdDevice[]> {
+  const current = await deviceBelow(map);
+  const all = [first, ...laterDevices(key).devices];
+  for (const device of all) if (asLower(device).name !== current) await dropNbd(device);
+  return all.filter((device) => asLower(device).name === current).slice(-1);
 }
 
 /** The NBD devices that a disk's map has used since the disk was activated. */

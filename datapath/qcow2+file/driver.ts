@@ -12,6 +12,7 @@ import { findProcess } from '../disks/process.ts';
 import { lockChain } from '../images/chain.ts';
 import { noteDamage } from '../images/damage.ts';
 import { checkImage } from '../images/image.ts';
+import type { ProcessRecord } from '../kernel-path/records.ts';
 import { countClients } from '../nbd/device.ts';
 import { republishDevice } from '../nbd/disk-device.ts';
 import { takeConnection } from '../nbd/take-connection.ts';
@@ -22,7 +23,6 @@ import { describeCorruption } from '../qemu/corruption.ts';
 import {
   type DiskServer,
   describeServed,
-  type ServedRecord,
   servedByQemu,
   startServer,
   stopServer,
@@ -31,17 +31,6 @@ import { isPaused, letWritesPass, pauseWrites, resumeWrites } from '../qemu/paus
 import { flushProcess, startProcess } from '../qemu/process.ts';
 import { recoverResize } from '../qemu/serve-again.ts';
 import { serveToTapdisks } from '../qemu/serve-tapdisks.ts';
-
-/** A disk that a process serves. */
-export interface ProcessRecord extends ServedRecord {
-  readonly process?: {
-    readonly pid: number;
-    /** Images, from the disk's to the root, when it was started. */
-    readonly depth: number;
-    readonly io: InputOutput;
-  };
-  readonly scheme: 'qcow2+file';
-}
 
 /** For a process without a record. */
 const unknownIo: InputOutput = { direct: false, aio: 'threads' };
@@ -70,7 +59,9 @@ export const qcow2FileDriver: DiskDriver<ProcessRecord, DiskServer> = {
     async letPass(key, { path, process }) {
       if (process !== undefined) await letWritesPass({ key, path, pid: process.pid });
     },
-    async serveAgain(key, { path, process, nbd }) {
+    async serveAgain(key, record) {
+      const { path, process, nbd } = record;
+      await (await import('../kernel-path/switch.ts')).leadMap(key, record);
       if (process !== undefined) await recoverResize({ key, path, pid: process.pid, device: nbd });
     },
   },
@@ -96,8 +87,31 @@ export const qcow2FileDriver: DiskDriver<ProcessRecord, DiskServer> = {
     republishDevice(key, nbd, isLeft === true);
     await recoverResize({ key, path, pid, device: nbd });
   },
-  async control({ key, path }, { pid }, { process, nbd }) {
-    return controlQemu({ key, path, pid, io: ioOf(key, process), device: nbd });
+  // During a switch, the map may lead to the loop device.
+  find: (disk, record) =>
+    servedByQemu.find(disk, record?.switching === undefined ? record : withoutDevice(record)),
+  async settle({ key }, record, state) {
+    if (record.switching !== undefined)
+      await (await import('../kernel-path/switch.ts')).completeSwitch(key, record, state);
+  },
+  async control({ key, path }, { pid }, record, state) {
+    const disk = { key, path, pid, io: ioOf(key, record.process), device: record.nbd };
+    const running = controlQemu(disk);
+    const { canReturn, returnToKernel } = await import('../kernel-path/return.ts');
+    if (!canReturn(disk, record)) return running;
+    return {
+      ...running,
+      returnToKernel: (parent, empty) =>
+        returnToKernel(disk, state, parent, async () => {
+          await flushProcess(key, pid, path, (name, place) => leafNode(name, disk.io, place));
+          await empty(disk.io.direct);
+        }),
+    };
+  },
+  async cleanUp(disk, record) {
+    await servedByQemu.cleanUp(disk, record);
+    if (record?.switching !== undefined)
+      await (await import('../kernel-path/switch.ts')).releaseLoop(disk.key, record.switching);
   },
   async stop(disk, server, record, lossy) {
     // The log of the process is about to go.
@@ -113,6 +127,10 @@ export const qcow2FileDriver: DiskDriver<ProcessRecord, DiskServer> = {
     });
   },
 };
+
+function withoutDevice({ nbd: _, ...record }: ProcessRecord): ProcessRecord {
+  return record;
+}
 
 /** Locks the chain and starts a process that serves it. The process keeps the locks. */
 async function start(activation: Activation, state: ActivationState<ProcessRecord>): Promise<void> {

@@ -145,7 +145,8 @@ async function cancelOldCopies(disk: ServedDisk, qmp: Qmp, next: CopyRecord): Pr
   }
 }
 
-function copiesUnderWay({ key, pid }: ServedDisk): readonly CopyRecord[] {
+/** The copies of a disk's process that have no outcome yet. */
+export function copiesUnderWay({ key, pid }: ServedDisk): readonly CopyRecord[] {
   return listCopies(key).filter((copy) => copy.outcome === undefined && copy.pid === pid);
 }
 

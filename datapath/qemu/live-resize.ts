@@ -1,14 +1,15 @@
 /**
  * Grows a running disk. QEMU cannot grow a node while it exports that node by NBD, so the disk is not served
- * for a moment. Requests of its users wait meanwhile, and are sent again over a new connection.
+ * for a moment. Requests of its users wait in the disk's map meanwhile.
  */
 import { writeFileSync } from 'node:fs';
 import { faultPoint } from '../../src/fault-point.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
 import { liftLimits } from '../disks/limits.ts';
 import { processPaths } from '../disks/paths.ts';
+import { suspendMap } from '../map/map.ts';
 import { countClients } from '../nbd/device.ts';
-import { deviceChange, isDeviceConnected } from '../nbd/disk-device.ts';
+import { isDeviceConnected } from '../nbd/disk-device.ts';
 import { shareCache } from './caches.ts';
 import { isCopying } from './copy-job.ts';
 import { endExport } from './export.ts';
@@ -38,7 +39,7 @@ export async function growDisk(disk: LiveDisk, bytes: number): Promise<void> {
     const { growing, mayFail } = processPaths(disk.key);
     liftLimits(disk.key, drainSeconds);
     writeFileSync(growing, '', { mode: 0o600 });
-    if (device !== undefined && isDeviceConnected(device)) await deviceChange(disk.key, device).suspend();
+    if (device?.map !== undefined && isDeviceConnected(device)) await suspendMap(device.map);
     faultPoint('live-resize.held');
     await endExport(qmp);
     writeFileSync(mayFail, '', { mode: 0o600 });
@@ -72,7 +73,11 @@ function requireResizable({ key, path, device }: LiveDisk): void {
       `The disk of the image ${path} is used by a program that is connected to its NBD server, so it cannot change its size. Stop that program, and repeat the call.`,
     );
   }
-  if (isDevice) deviceChange(key, device).require(path);
+  if (!isDevice || device.map !== undefined) return;
+  throw new PluginError(
+    'VolumeInUse',
+    `The disk of the image ${path} runs without a device of device-mapper, so it cannot change its size. Install dmsetup if it is missing. Then migrate or restart the VM, and repeat the call.`,
+  );
 }
 
 function beingCopied({ path }: LiveDisk): PluginError {

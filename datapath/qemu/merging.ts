@@ -3,7 +3,7 @@
  * safe because the child hides all changes of the parent. The process then opens the parent again, in place of both.
  */
 import { readChain } from '../../formats/chain/index.ts';
-import { formatDriver } from '../../formats/index.ts';
+import { formatDriver, type ImageFormat } from '../../formats/index.ts';
 import { hidesItsMerge } from '../../formats/qcow2/merge.ts';
 import { faultPoint } from '../../src/fault-point.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
@@ -14,6 +14,7 @@ import { shareCache } from './caches.ts';
 import { isCopying } from './copy-job.ts';
 import { listImageNodes, mayWrite } from './graph.ts';
 import { type LiveDisk, withLiveDisk } from './live-disk.ts';
+import { nameParent } from './name-parent.ts';
 import { type Qmp, QmpRefusal } from './qmp.ts';
 import { recoverDisk } from './recover-disk.ts';
 
@@ -37,9 +38,10 @@ export function qemuMerging(disk: LiveDisk): DiskMerging {
     async end(pair, replace) {
       await withLiveDisk(disk, (qmp) => leaveOutChild(disk, qmp, pair));
       if (!isWritten(pair)) return false;
-      replace();
+      await replace();
       return true;
     },
+    nameParent: (pair) => nameParent(disk, pair),
     // qemu-img ends with its garbage collector.
     giveUp: async () => {},
   };
@@ -52,6 +54,8 @@ interface Neighbours {
   /** Whether that is the disk's own image. */
   readonly isLeaf: boolean;
   readonly parent: string;
+  /** The parent's. */
+  readonly format: ImageFormat;
   readonly below: string | null;
   /** The number of images of the chain after the merge. */
   readonly depth: number;
@@ -65,7 +69,8 @@ async function findNeighbours(
 ): Promise<Neighbours | undefined> {
   const { chain } = await recoverDisk(disk, qmp);
   if (!hasOpen(disk.pid, parent) || !hasOpen(disk.pid, child)) return undefined;
-  const paths = readChain(disk.path, 'qcow2').images.map(({ path }) => path);
+  const { images } = readChain(disk.path, 'qcow2');
+  const paths = images.map(({ path }) => path);
   const place = paths.indexOf(child);
   const [above, node] = [chain[place - 1], chain[place + 1]];
   if (
@@ -79,6 +84,7 @@ async function findNeighbours(
     above,
     isLeaf: place === 1,
     parent: node,
+    format: images[place + 1]?.format ?? 'qcow2',
     below: chain[place + 2] ?? null,
     depth: chain.length - 1,
   };
@@ -94,14 +100,14 @@ async function canBegin(disk: LiveDisk, qmp: Qmp, pair: MergePair): Promise<bool
 async function leaveOutChild(disk: LiveDisk, qmp: Qmp, pair: MergePair): Promise<void> {
   const nodes = await findNeighbours(disk, qmp, pair);
   if (nodes === undefined) return;
-  const { above, isLeaf, below, depth } = nodes;
+  const { above, isLeaf, format, below, depth } = nodes;
   const taken = await listImageNodes(qmp);
   let number = 1;
   while (taken.includes(parentNodeName(number))) number++;
   const merged = parentNodeName(number);
   try {
     // The old node of the parent has outdated tables in its cache.
-    for (const node of frozenNodes(merged, { path: pair.parent, format: 'qcow2' }, disk.io, {
+    for (const node of frozenNodes(merged, { path: pair.parent, format }, disk.io, {
       backing: below,
       depth,
     }))

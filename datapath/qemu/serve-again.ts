@@ -1,7 +1,8 @@
 import { existsSync, rmSync } from 'node:fs';
 import { faultPoint } from '../../src/fault-point.ts';
 import { processPaths } from '../disks/paths.ts';
-import { deviceChange, isDeviceConnected } from '../nbd/disk-device.ts';
+import { isDeviceConnected } from '../nbd/disk-device.ts';
+import { remap } from '../nbd/remap.ts';
 import { diskNode } from './block-nodes.ts';
 import { servedNode, serveNode } from './export.ts';
 import { nodeToServe } from './graph.ts';
@@ -24,12 +25,7 @@ export async function serveAgain({ key, device }: ServedDisk, qmp: Qmp): Promise
     faultPoint('live-resize.served');
   }
   if (!isGrowing(key)) return node;
-  if (device !== undefined && isDeviceConnected(device)) {
-    const change = deviceChange(key, device);
-    await change.reconnect(diskNode);
-    faultPoint('live-resize.connected');
-    await change.resume();
-  }
+  if (device?.map !== undefined && isDeviceConnected(device)) await remap(key, device.map, device, diskNode);
   rmSync(processPaths(key).growing, { force: true });
   return node;
 }

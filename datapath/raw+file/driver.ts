@@ -1,4 +1,4 @@
-import { closeSync, existsSync, statSync } from 'node:fs';
+import { closeSync, existsSync, rmSync, statSync } from 'node:fs';
 import { basename } from 'node:path';
 import { dismissReaders, findSrImage, interruptMerges, type SrImage } from '../../formats/locks/index.ts';
 import { Reverter } from '../../src/call/reverter.ts';
@@ -6,36 +6,35 @@ import { faultPoint } from '../../src/fault-point.ts';
 import { recordImageHolder } from '../../src/locks/image-holder.ts';
 import { readText } from '../../src/proc.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
-import type { ActivationRecord, ActivationState } from '../disks/activation-state.ts';
+import type { ActivationState } from '../disks/activation-state.ts';
 import { deviceImplementations, pointDeviceLink, removeDeviceLink } from '../disks/device-link.ts';
-import { type Activation, type Disk, type DiskDriver, newRecord } from '../disks/driver.ts';
+import { type Activation, type DiskDriver, newRecord } from '../disks/driver.ts';
 import { flushFile } from '../disks/flush.ts';
 import { hideDevices, unhideDevices } from '../disks/hidden-devices.ts';
 import { lossyTimeout, tolerate } from '../disks/lossy.ts';
+import { processPaths } from '../disks/paths.ts';
+import type { RunningDisk } from '../disks/running-disk.ts';
 import { requireWholeChain } from '../images/chain.ts';
 import { checkImage, imageInUse, openLockedImage } from '../images/image.ts';
+import type { LoopRecord } from '../kernel-path/records.ts';
 import {
   bindingOf,
   bindLoop,
   findBinding,
   growLoop,
   type LoopBinding,
-  type LoopIdentity,
+  loopIdentity,
   unbindLoop,
 } from '../loop/binding.ts';
 import { loadLoopModule, loopPath } from '../loop/control.ts';
+import { createLoopMap, findLoopMap, leadToLoop, refuseDiscardsAbove, sizeOf } from '../loop/loop-map.ts';
+import { hasMaps, mapAbove, mapDevice, newMapName, removeMapWhenClosed } from '../map/map.ts';
 
 /**
  * Milliseconds for the users of a device to close it. With `lossy`, the kernel waits for them in the
  * background.
  */
 const unbindTimeout = 5_000;
-
-/** A disk that a loop device serves. */
-export interface LoopRecord extends ActivationRecord {
-  /** The device's number. */
-  readonly loop: number;
-}
 
 /** Raw images, served by loop devices. */
 export const rawFileDriver: DiskDriver<LoopRecord, LoopBinding> = {
@@ -56,40 +55,85 @@ export const rawFileDriver: DiskDriver<LoopRecord, LoopBinding> = {
     `loop devices: ${existsSync('/dev/loop-control') ? 'available' : 'missing, load the module loop'}`,
   ],
   describeServer: ({ loop }, access) => `${loopPath(loop)}, ${access}, ${describeInputOutput(loop)}`,
-  metersOf: ({ loop }) => ({ device: basename(loopPath(loop)) }),
+  metersOf: ({ loop }) => ({ device: basename(frontOf(loop)) }),
   find: (disk, record) =>
     record === undefined ? findBinding(loopIdentity(disk)) : bindingOf(record.loop, loopIdentity(disk)),
   serves: ({ clearing }) => !clearing,
   describe: ({ number }) => `is active as ${loopPath(number)}`,
   start,
-  async control({ path, sharable }, { number }) {
-    return {
-      recover() {
-        // A call has grown the file, and died before the device followed.
-        const sectors = Number(readText(`/sys/block/loop${number}/size`));
-        if (!sharable && sectors * 512 !== statSync(path).size) growLoop(number);
-      },
-      async grow(_, growFile) {
-        if (sharable) throw sharableDisk(path);
-        await growFile();
-        faultPoint('live-resize.resized');
-        growLoop(number);
-      },
-    };
+  control: async ({ key }, _loop, record, state) => control(key, record, state),
+  publish({ key }, { number }, { idle }) {
+    // The next user must not write to the image of the idle process.
+    if (idle !== undefined) rmSync(processPaths(key).nbd, { force: true });
+    pointDeviceLink(key, frontOf(number));
   },
-  publish: ({ key }, { number }) => pointDeviceLink(key, loopPath(number)),
   async stop(disk, loop, _record, lossy) {
-    if (!loop.readOnly) await tolerate(lossy, () => flushFile(loopPath(loop.number), lossy));
+    if (!loop.readOnly) await tolerate(lossy, () => flushFile(frontOf(loop.number), lossy));
     // Remove the link before the device is free, or the path would lead to another disk.
     removeDeviceLink(disk.key);
-    await unbindLoop(loop.number, loopIdentity(disk), lossy ? lossyTimeout : unbindTimeout);
+    await releaseLoop(loop.number, disk, lossy ? lossyTimeout : unbindTimeout);
     unhideDevices(disk.key);
   },
-  async cleanUp({ key }) {
+  async cleanUp({ key }, record) {
     removeDeviceLink(key);
+    // A call has died before the map had a table.
+    if (record?.map !== undefined && record.domains.length === 0) await removeIfPresent(record.map);
+    if (record?.idle !== undefined)
+      await (await import('../kernel-path/leave.ts')).killIdleProcess(key, record.idle);
     unhideDevices(key);
   },
 };
+
+/** The device that the users of a loop device open. */
+function frontOf(loop: number): string {
+  const map = findLoopMap(loop);
+  return map === undefined ? loopPath(loop) : `/dev/${map.node}`;
+}
+
+async function releaseLoop(loop: number, disk: Activation['disk'], timeout: number): Promise<void> {
+  const map = mapAbove(`loop${loop}`);
+  if (map !== undefined) await removeIfPresent(map.name, map.node);
+  await unbindLoop(loop, loopIdentity(disk), timeout);
+}
+
+/** After an earlier attempt, the map disappears with its last user at any moment. */
+async function removeIfPresent(map: string, node?: string): Promise<void> {
+  if (mapDevice(map, node) === undefined) return;
+  await removeMapWhenClosed(map).catch((error: unknown) => {
+    if (mapDevice(map, node) !== undefined) throw error;
+  });
+}
+
+function control(key: string, record: LoopRecord, state: ActivationState<LoopRecord>): RunningDisk {
+  const { path, sharable, loop } = record;
+  const map = findLoopMap(loop);
+  const followFile = async (): Promise<void> => {
+    growLoop(loop);
+    faultPoint('live-resize.loop-grown');
+    if (map !== undefined) await leadToLoop(map.name, record);
+  };
+  const running: RunningDisk = {
+    async recover() {
+      if (record.idle !== undefined)
+        await (await import('../kernel-path/leave.ts')).endIdleProcess(key, state);
+      // A call has grown the file, and died before the devices followed.
+      if (!sharable && sizeOf(basename(frontOf(loop))) !== statSync(path).size) await followFile();
+      refuseDiscardsAbove(record);
+    },
+    async grow(_, growFile) {
+      if (sharable) throw sharableDisk(path);
+      await growFile();
+      faultPoint('live-resize.resized');
+      await followFile();
+    },
+  };
+  if (map === undefined || sharable) return running;
+  return {
+    ...running,
+    prepare: async (image) =>
+      await (await import('../kernel-path/leave.ts')).prepareOverlay(key, map, record, state, image),
+  };
+}
 
 /**
  * Locks the image and binds a device to it.
@@ -111,7 +155,8 @@ async function start(activation: Activation, state: ActivationState<LoopRecord>)
       await requireUnread(ofSr, readOnly);
       requireWholeChain(disk.path, () => ({ images: [{ path: disk.path, format: 'raw' }] }));
     }
-    const record = newRecord(activation);
+    const isMapped = ofSr !== undefined && disk.disk !== undefined && !readOnly && (await hasMaps());
+    const record = { ...newRecord(activation), map: isMapped ? newMapName() : undefined };
     faultPoint('activate.image-locked');
     reverter.add(() => state.remove());
     reverter.add(() => unhideDevices(disk.key));
@@ -120,9 +165,10 @@ async function start(activation: Activation, state: ActivationState<LoopRecord>)
       hideDevices(disk.key, [`loop${number}`]);
       faultPoint('activate.intended');
     });
-    reverter.add(() => unbindLoop(loop, loopIdentity(disk), unbindTimeout));
+    reverter.add(() => releaseLoop(loop, disk, unbindTimeout));
     faultPoint('activate.bound');
-    pointDeviceLink(disk.key, loopPath(loop));
+    if (record.map !== undefined) await createLoopMap(record.map, { loop, path: disk.path });
+    pointDeviceLink(disk.key, frontOf(loop));
     reverter.add(() => removeDeviceLink(disk.key));
     faultPoint('activate.linked');
     state.write({ ...record, loop, domains: [domain] });
@@ -131,11 +177,6 @@ async function start(activation: Activation, state: ActivationState<LoopRecord>)
   } finally {
     closeSync(image);
   }
-}
-
-/** The identity of a disk's loop device. */
-function loopIdentity({ key, path }: Disk): LoopIdentity {
-  return { name: `gfs2-sr:${key}`, path };
 }
 
 /**

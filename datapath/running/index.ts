@@ -4,6 +4,7 @@ import { type ActivationRecord, isRecorded, withActivationState } from '../disks
 import { type DiskDriver, diskOf, findActive } from '../disks/driver.ts';
 import { listDiskProcesses } from '../disks/process.ts';
 import type { RunningDisk } from '../disks/running-disk.ts';
+import { atRunningAddress } from '../schemes/address.ts';
 import { findScheme } from '../schemes/index.ts';
 
 export { type BackEnd, listBackEnds } from '../block-device/back-ends.ts';
@@ -58,8 +59,11 @@ export async function withRunningDisk<T>(
   uri: string,
   work: (disk: RunningDisk) => Promise<T>,
 ): Promise<T | undefined> {
-  if (!mayRunHere(uri)) return undefined;
-  return await findScheme(uri)?.withDriver((driver) => withActiveDisk(driver, uri, work));
+  const scheme = findScheme(uri);
+  if (scheme === undefined || !mayRunHere(uri)) return undefined;
+  return await atRunningAddress({ scheme, uri }, (running) =>
+    running.scheme.withDriver((driver) => withActiveDisk(driver, running.uri, work)),
+  );
 }
 
 async function withActiveDisk<T, R extends ActivationRecord, Server>(
@@ -71,7 +75,8 @@ async function withActiveDisk<T, R extends ActivationRecord, Server>(
   return await withActivationState(disk.key, disk.path, driver.isRecord, async (state) => {
     const active = await findActive(driver, disk, state);
     if (active?.record.mode !== 'read-write' || driver.control === undefined) return undefined;
-    return await work(await driver.control(disk, active.server, active.record));
+    const { server, record } = active;
+    return await work({ ...(await driver.control(disk, server, record, state)), path: record.path });
   });
 }
 

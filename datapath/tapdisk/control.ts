@@ -97,7 +97,7 @@ function tapdiskMerging(disk: LiveTapdisk): DiskMerging {
     },
     async end({ child }, replace) {
       if (hasWriter(disk.key) || !(isPaused(disk) || hasOpen(disk.pid, child))) return false;
-      replace();
+      await replace();
       await reopen(disk);
       faultPoint('live-merge.reopened');
       return true;

@@ -1,8 +1,9 @@
 /** Makes qcow2 images, and changes them by qemu-img. Each call states the formats, so that qemu-img never guesses them. */
-import { closeSync, fsyncSync, openSync, rmSync } from 'node:fs';
+import { closeSync, fsyncSync, openSync, rmSync, statSync } from 'node:fs';
 import { syncFile } from '../../src/atomic-file.ts';
 import type { FormatDriver } from '../driver/index.ts';
 import { rawFormat } from '../raw/driver.ts';
+import { isPreallocated, preallocate, stepBesideGuest } from '../raw/preallocation.ts';
 import { eachStoredPart, mapImage } from '../tools/allocation-map.ts';
 import { qemuImg } from '../tools/qemu-img.ts';
 import { writeEmptyImage } from './empty-image.ts';
@@ -68,8 +69,12 @@ export const qcow2Format: FormatDriver = {
   async mergeIntoParent(child, parent, options) {
     const { size, backing } = readQcow2Header(child);
     const format = backing?.format === 'raw' ? 'raw' : 'qcow2';
-    if (format === 'raw') await rawFormat.grow(parent, size, options.inherit);
-    else if (readQcow2Header(parent).size < size) {
+    if (format === 'raw') {
+      const length = statSync(parent).size;
+      if (isPreallocated(parent))
+        await preallocate(parent, length, Number(size), { signal: options.signal, step: stepBesideGuest });
+      await rawFormat.grow(parent, size, options.inherit);
+    } else if (readQcow2Header(parent).size < size) {
       const args = ['resize', '-q', nameOf(unlocked(parent)), String(size)];
       await qemuImg(args, parent, { inherit: options.inherit });
     }

@@ -6,6 +6,7 @@ import { closeSync, fsyncSync, openSync } from 'node:fs';
 import { PluginError } from '../../src/smapi/errors.ts';
 import { noSpace } from '../../src/storage-errors.ts';
 import type { MergeOptions } from '../driver/index.ts';
+import { isPreallocated } from '../raw/preallocation.ts';
 import { qemuImg, reportPercent } from '../tools/qemu-img.ts';
 import { readQcow2Header } from './header.ts';
 
@@ -30,10 +31,10 @@ export function hidesItsMerge(child: string, parent: string): boolean {
     const { cluster, hasSubclusters } = readQcow2Header(file);
     return hasSubclusters ? cluster / 32 : cluster;
   };
-  return unitOf(parent) <= unitOf(child);
+  return readQcow2Header(child).backing?.format === 'raw' || unitOf(parent) <= unitOf(child);
 }
 
-/** Copies the child's data into a parent of the same size, and frees the parts that are zeros in the child. */
+/** Copies the child's data into a parent of the same size, and frees the parts that are zeros in the child. A preallocated parent keeps them. */
 export async function writeIntoParent(
   child: string,
   parent: string,
@@ -47,13 +48,28 @@ export async function writeIntoParent(
     rate === undefined
       ? unlocked(child)
       : { driver: 'throttle', 'throttle-group': 'rate', file: unlocked(child) };
+  const zeros = isPreallocated(parent) ? ['-S', '0'] : [];
   // Opened first, because the kernel reports a failed write only to descriptors that were open then.
   const fd = openSync(parent, 'r');
   try {
     // With -B, qemu-img leaves out the parts that the child does not store. It ignores the name.
     const { stderr } = await qemuImg(
       [
-        ...['convert', '-p', '-n', '-B', 'parent', '-T', cache, '-t', cache, '-O', format, ...limit],
+        ...[
+          'convert',
+          '-p',
+          '-n',
+          '-B',
+          'parent',
+          '-T',
+          cache,
+          '-t',
+          cache,
+          '-O',
+          format,
+          ...zeros,
+          ...limit,
+        ],
         ...[nameOf(source), nameOf(unlocked(parent, format))],
       ],
       child,

@@ -1,4 +1,4 @@
-/** Raw images are sparse files with exactly the bytes of the disk. */
+/** Raw images are files with exactly the bytes of the disk. They are sparse, unless they are preallocated. */
 import {
   closeSync,
   constants,
@@ -14,6 +14,7 @@ import { PluginError } from '../../src/smapi/errors.ts';
 import type { FormatDriver } from '../driver/index.ts';
 import { truncated } from '../driver/truncated.ts';
 import { eachStoredPart, mapImage } from '../tools/allocation-map.ts';
+import { isPreallocated, preallocate } from './preallocation.ts';
 
 /** Bytes of a guest's sector. */
 const sector = 512;
@@ -47,11 +48,12 @@ export const rawFormat: FormatDriver = {
     }
   },
 
-  grow(file, bytes) {
+  async grow(file, bytes) {
     const fd = openSync(file, constants.O_RDWR | constants.O_NOFOLLOW);
     try {
       const { size } = fstatSync(fd, { bigint: true });
       if (size >= bytes) return;
+      if (isPreallocated(file)) await preallocate(file, Number(size), Number(bytes));
       ftruncateSync(fd, Number(bytes));
       fsyncSync(fd);
     } finally {

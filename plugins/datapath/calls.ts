@@ -5,18 +5,23 @@ import {
   type ActivationRecord,
   isRecorded,
   listRecords,
+  SchemeChanged,
 } from '../../datapath/disks/activation-state.ts';
+import type { CopyKind } from '../../datapath/disks/copies.ts';
 import { canXapiConnectNbd, implementationsFor } from '../../datapath/disks/dom0-devices.ts';
 import { isCopy, isDom0, moveOf } from '../../datapath/disks/domains.ts';
 import { type Disk, type DiskDriver, diskOf } from '../../datapath/disks/driver.ts';
 import { delaysActivation, delaysRelease, waitForGuest } from '../../datapath/disks/guest-wait.ts';
 import { withIdentity } from '../../datapath/disks/identity.ts';
 import type { Location } from '../../datapath/disks/location.ts';
+import { parseRemoteExport } from '../../datapath/disks/remote-export.ts';
+import { qcow2FileDriver } from '../../datapath/qcow2+file/driver.ts';
+import { type Address, atRunningAddress } from '../../datapath/schemes/address.ts';
 import type { Scheme } from '../../datapath/schemes/index.ts';
 import packageJson from '../../package.json' with { type: 'json' };
 import { PluginError } from '../../src/smapi/errors.ts';
 import type { Plugin, Result } from '../../src/smapi/interface.ts';
-import { type Address, followDisk, runningAddress } from './moved-disks.ts';
+import { followDisk } from './moved-disks.ts';
 
 /** The calls of a datapath. Each one loads its modules when it runs. */
 export function datapathPlugin(scheme: Scheme): Plugin {
@@ -62,14 +67,14 @@ function callsOf<R extends ActivationRecord, Server>(scheme: Scheme, driver: Dis
       const { releaseDisk } = await import('../../datapath/release.ts');
       return async ({ uri, domain }) =>
         await waitForGuest(domain, delaysRelease, () =>
-          withDisk(runningAddress({ scheme, uri }), (own, disk) => releaseDisk(own, disk, domain)),
+          withRunning({ scheme, uri }, (own, disk) => releaseDisk(own, disk, domain)),
         );
     },
     /** Work that cannot be completed now ends by itself. */
     'Datapath.detach': async () => {
       const { detachDisk } = await import('../../datapath/release.ts');
       return async ({ uri, domain }) =>
-        await withDisk(runningAddress({ scheme, uri }), (own, disk) => detachDisk(own, disk, domain));
+        await withRunning({ scheme, uri }, (own, disk) => detachDisk(own, disk, domain));
     },
     /** The VM is off. Destroys the clone of a disk that is not persistent. */
     'Datapath.close': async () => {
@@ -77,17 +82,13 @@ function callsOf<R extends ActivationRecord, Server>(scheme: Scheme, driver: Dis
       return async ({ uri }) => await endBoot(parseDisk(driver, uri));
     },
 
-    'Data.copy': async () => {
-      const { beginCopying } = await import('../../datapath/copying.ts');
-      // Copies the whole disk and ignores the block list, so the target equals the disk regardless of its old
-      // content.
-      return async ({ uri, remote }) => await beginCopying(driver, parseDisk(driver, uri), 'copy', remote);
-    },
-    'Data.mirror': async () => {
-      const { beginCopying } = await import('../../datapath/copying.ts');
-      return async ({ uri, remote }) => await beginCopying(driver, parseDisk(driver, uri), 'mirror', remote);
-    },
-    ...callsOnCopies(driver),
+    /** Copies the whole disk and ignores the block list, so the target equals the disk regardless of its old content. */
+    'Data.copy': copy(scheme, 'copy'),
+    'Data.mirror': copy(scheme, 'mirror'),
+    // A copy that was begun for a raw volume runs in a process of QEMU.
+    ...(driver.copying === undefined && driver.servesVolumes === true
+      ? callsOnCopies(qcow2FileDriver)
+      : callsOnCopies(driver)),
   };
 }
 
@@ -121,6 +122,31 @@ function withDisk<T>(
   return scheme.withDriver((driver) => work(driver, parseDisk(driver, uri)));
 }
 
+/** The same for a disk that may run under another scheme. */
+async function withRunning<T>(
+  given: Address,
+  work: <R extends ActivationRecord, Server>(driver: DiskDriver<R, Server>, disk: Disk) => Promise<T>,
+): Promise<T> {
+  return await atRunningAddress(given, (address) => withDisk(address, work));
+}
+
+/** The kernel cannot copy a disk that it serves. So such a volume first gets an overlay, and with that a process. */
+function copy(scheme: Scheme, kind: CopyKind): NonNullable<Plugin['Data.mirror']> {
+  return async () => {
+    const { beginCopying } = await import('../../datapath/copying.ts');
+    return async ({ uri, remote }) => {
+      parseRemoteExport(remote);
+      return await withRunning({ scheme, uri }, async (driver, disk) => {
+        if (driver.copying === undefined) {
+          const { serveByProcess } = await import('../../volume/activation/serve-by-process.ts');
+          if (await serveByProcess(disk)) throw new SchemeChanged(disk.path);
+        }
+        return await beginCopying(driver, disk, kind, remote);
+      });
+    };
+  };
+}
+
 async function attach(address: Address, domain: string): Promise<Result<'Datapath.attach'>> {
   return await withDisk(address, async (driver, disk) => {
     await driver.check(disk);
@@ -144,7 +170,9 @@ function activate(scheme: Scheme, mode: ActivationMode): NonNullable<Plugin['Dat
       });
     return async ({ uri, domain }) =>
       await waitForGuest(domain, delaysActivation, () =>
-        followDisk(runningAddress({ scheme, uri }), domain, true, (address) => activateAt(address, domain)),
+        atRunningAddress({ scheme, uri }, (first) =>
+          followDisk(first, domain, true, (address) => activateAt(address, domain)),
+        ),
       );
   };
 }

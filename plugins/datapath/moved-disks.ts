@@ -1,17 +1,11 @@
 /** Calls whose URI a merge has outdated. The disk keeps its uuid, but may have another image or format. */
 import { isDeepStrictEqual } from 'node:util';
-import { findRecord, isRecorded } from '../../datapath/disks/activation-state.ts';
 import { isGuest } from '../../datapath/disks/domains.ts';
 import { diskOf, type Implementation } from '../../datapath/disks/driver.ts';
-import { findScheme, type Scheme, schemes } from '../../datapath/schemes/index.ts';
+import type { Address } from '../../datapath/schemes/address.ts';
+import { findScheme } from '../../datapath/schemes/index.ts';
 import { log } from '../../src/posix/log.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
-
-/** A URI, and the datapath that serves it. */
-export interface Address {
-  readonly scheme: Scheme;
-  readonly uri: string;
-}
 
 /** How often one call follows its disk. Each merge of a chain can move the disk once. */
 const moves = 32;
@@ -41,19 +35,6 @@ export async function followDisk<T>(
       address = next;
     }
   }
-}
-
-/** The address under which this host runs a disk. It has another scheme if the activation followed the disk. */
-export function runningAddress(given: Address): Address {
-  const { key, disk } = given.scheme.withDriver((driver) => diskOf(driver, given.uri));
-  if (disk === undefined || !isRecorded(key)) return given;
-  for (const scheme of schemes.filter((each) => each !== given.scheme)) {
-    const path = scheme.withDriver(({ isRecord }) => findRecord(key, isRecord)?.path);
-    if (path === undefined) continue;
-    const encoded = path.split('/').map(encodeURIComponent).join('/');
-    return { scheme, uri: given.uri.replace(/^[^?]*/, () => `${scheme.name}://${encoded}`) };
-  }
-  return given;
 }
 
 async function findCurrent({ scheme, uri }: Address): Promise<Address | undefined> {

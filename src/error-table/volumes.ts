@@ -68,6 +68,10 @@ export const volumesErrors = {
     cause: 'The path is no image of the expected format.',
     fix: 'Correct the path or the scheme.',
   },
+  PreallocationFailed: {
+    cause: 'The filesystem cannot keep the space of a fast disk.',
+    fix: 'Use thin disks, or an SR on a LUN.',
+  },
   ReadOnlyVolume: { cause: 'A snapshot cannot be changed.', fix: 'Clone it, and use the clone.' },
   LimitsPending: {
     cause: 'The limits of a disk are stored, but the running disk does not have them yet.',
@@ -75,7 +79,7 @@ export const volumesErrors = {
   },
   LimitsUnsupported: {
     cause: 'Only qcow2 disks can have limits.',
-    fix: 'Copy the disk to an SR with `image-format=qcow2`.',
+    fix: 'Run `gfs2-sr volume convert VOLUME --to thin`, or copy a vhd disk to another SR.',
   },
   SharableVolume: {
     cause: 'A sharable disk has no snapshots, and cannot grow while it runs.',

@@ -10,7 +10,7 @@ const folder = useFolder();
 function removeWith(reason: string): string {
   const lines = `device-mapper: remove ioctl on gfs2-sr-0  failed: ${reason}\\nCommand failed.\\n`;
   writeFileSync(join(folder.path, 'dmsetup'), `#!/bin/sh\nprintf '${lines}' >&2; exit 1\n`, { mode: 0o755 });
-  const module = JSON.stringify(join(import.meta.dirname, '../../datapath/nbd/map.ts'));
+  const module = JSON.stringify(join(import.meta.dirname, '../../datapath/map/map.ts'));
   const program = `import(${module}).then((map) => map.removeUnusedMap('gfs2-sr-0'))
     .then(String, (error) => error.name).then(console.log)`;
   const env = { ...process.env, PATH: `${folder.path}:${process.env.PATH}` };

@@ -7,6 +7,7 @@ import type { Volume } from '../../src/smapi/interface.ts';
 import { runningFaultPoints } from '../../volume/trees/fault-points.ts';
 import { runningMergeFaultPoints } from '../../volume/trees/merge-fault-points.ts';
 import { backupBlock, blocksOf } from '../support/changed-blocks.ts';
+import { formatOf } from '../support/disk.ts';
 import type { Guest } from '../support/guest.ts';
 import { long } from '../support/long.ts';
 import { Random } from '../support/random.ts';
@@ -31,6 +32,7 @@ class Life {
   readonly #random: Random;
   readonly #storage: SmallStorage;
   readonly #volume: Volume;
+  readonly #isFast: boolean;
   #guest: Guest;
   #content = new Content();
   #snapshots: Snapshot[] = [];
@@ -41,6 +43,7 @@ class Life {
     this.#random = random;
     this.#storage = storage;
     this.#volume = volume;
+    this.#isFast = formatOf(volume) === 'raw';
     this.#guest = guest;
   }
 
@@ -55,7 +58,13 @@ class Life {
     this.#content.write(byte, offset, length);
   }
 
+  /** A host without device-mapper neither refuses the trims of such a disk, nor takes its snapshots. */
+  async #isInKernel(): Promise<boolean> {
+    return this.#isFast && formatOf(await sr.guests.stat(this.#volume)) === 'raw';
+  }
+
   async trim(): Promise<void> {
+    if (await this.#isInKernel()) return;
     const offset = cluster * this.#random.below(usedSize / cluster);
     const length = this.#random.below(2) === 0 ? diskSize - offset : cluster * (1 + this.#random.below(40));
     await this.#guest.trim(offset, length);
@@ -63,7 +72,10 @@ class Life {
   }
 
   async #freeze(): Promise<Snapshot> {
+    const isStopped = await this.#isInKernel();
+    if (isStopped) await sr.guests.stop(this.#volume, this.#guest);
     const snapshot = { volume: await sr.snapshot(this.#volume), content: this.#content };
+    if (isStopped) this.#guest = await sr.guests.start(this.#volume);
     this.#content = new Content(this.#content);
     return snapshot;
   }
@@ -126,7 +138,10 @@ class Life {
     await this.write();
     await this.destroy();
     const fault =
-      this.#random.pick([...runningMergeFaultPoints.qcow2, ...runningFaultPoints['live-freeze']]) ?? '';
+      this.#random.pick([
+        ...runningMergeFaultPoints[this.#isFast ? 'raw' : 'qcow2'],
+        ...runningFaultPoints['live-freeze'],
+      ]) ?? '';
     await runCollector(sr.host, { GFS2_SR_FAULT: fault });
   }
 
@@ -161,18 +176,12 @@ class Life {
     execFileSync('qemu-img', ['compare', '-f', 'raw', '-F', 'raw', file, await guests.socket(this.#volume)]);
     for (const { volume, content } of this.#snapshots) {
       content.save(file);
-      execFileSync('qemu-img', [
-        'compare',
-        '-f',
-        'raw',
-        '-F',
-        'qcow2',
-        file,
-        imageOf(await guests.stat(volume)),
-      ]);
+      const now = await guests.stat(volume);
+      execFileSync('qemu-img', ['compare', '-f', 'raw', '-F', formatOf(now), file, imageOf(now)]);
     }
+    if (this.#isFast) expect(allocated(host)).toBeGreaterThanOrEqual(diskSize);
     // The disk's own image may hide an eighth of the data, or 4 MiB.
-    expect(allocated(host)).toBeLessThan(this.#needed * 1.125 + 4 * MiB + growth);
+    expect(allocated(host)).toBeLessThan(this.#needed * 1.125 + 4 * MiB + growth + this.#preallocated);
   }
 
   async end(): Promise<void> {
@@ -181,7 +190,11 @@ class Life {
     // An image by which a backup is known stays below the disk's own one.
     if (this.#backup !== undefined) await sr.destroy(this.#backup.volume);
     await collectGarbage(sr.host);
-    expect(allocated(sr.host)).toBeLessThan(this.#needed);
+    expect(allocated(sr.host)).toBeLessThan(this.#needed + this.#preallocated);
+  }
+
+  get #preallocated(): number {
+    return this.#isFast ? diskSize : 0;
   }
 
   get #needed(): number {
@@ -194,11 +207,11 @@ type Event = Exclude<keyof Life, 'end'>;
 const often: readonly Event[] = ['write', 'write', 'write', 'trim', 'snapshot', 'destroy', 'backup'];
 const rare: readonly Event[] = ['revert', 'restart', 'killDisk', 'killCollector', 'killCollector', 'fill'];
 
-async function live(seed: number, weeks: number): Promise<void> {
+async function live(seed: number, weeks: number, type = 'thin'): Promise<void> {
   const { host, guests } = sr;
-  const storage = mountSmallStorage(join(host.folder, 'storage'), host.path, 512);
+  const storage = mountSmallStorage(join(host.folder, 'storage'), host.path, type === 'fast' ? 1024 : 512);
   host.defer(storage.unmount);
-  await host.makeSr();
+  await host.makeSr({ 'disk-type': type });
   const volume = await host.makeVolume(BigInt(diskSize));
   await host.call('Volume.enable_cbt', { sr: host.uuid, key: volume.key });
   const random = new Random(seed);
@@ -206,7 +219,9 @@ async function live(seed: number, weeks: number): Promise<void> {
   const history: Event[] = [];
   for (let week = 0; week < weeks; week++) {
     const events = Array.from({ length: 7 }, () => random.pick(often) as Event);
-    events.splice(random.below(8), 0, rare[(seed + week) % rare.length] as Event);
+    // A fast disk's snapshots here hold less than a paused disk needs to resume.
+    const seldom = type === 'fast' ? rare.filter((event) => event !== 'fill') : rare;
+    events.splice(random.below(8), 0, seldom[(seed + week) % seldom.length] as Event);
     for (const event of [...events, 'check'] as const) {
       history.push(event);
       await life[event]().catch((error: unknown) => {
@@ -223,4 +238,10 @@ it.for(process.env.SEEDS?.split(',').map(Number) ?? [2, 3])(
   'the same for half a year, with the seed %i',
   { ...long, timeout: 600_000 },
   (seed) => live(seed, 26),
+);
+
+it.for(process.env.SEEDS?.split(',').map(Number) ?? [4])(
+  'the same for a fast disk, with the seed %i',
+  { ...long, timeout: 600_000 },
+  (seed) => live(seed, 20, 'fast'),
 );

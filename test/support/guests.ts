@@ -12,10 +12,12 @@ const MiB = 1 << 20;
 export class Guests {
   readonly #volumes: VolumeHost;
   readonly #disks: Host;
+  readonly #rawDisks: Host;
 
   constructor(volumes: VolumeHost, format: 'qcow2' | 'vhd' = 'qcow2') {
     this.#volumes = volumes;
     this.#disks = new Host(volumes.environment.GFS2_SR_RUN_DIR, `${format}+file`);
+    this.#rawDisks = new Host(volumes.environment.GFS2_SR_RUN_DIR);
   }
 
   async stat({ key }: Pick<Volume, 'key'>): Promise<Volume> {
@@ -25,15 +27,23 @@ export class Guests {
   /** Has a volume's disk run, and a guest use it. */
   async start(volume: Volume): Promise<Guest> {
     const [uri = ''] = (await this.stat(volume)).uri;
-    const socket = await this.#disks.socket(uri);
+    const socket = await this.#reach(uri);
     const call = volume.read_write ? 'Datapath.activate' : 'Datapath.activate_readonly';
-    await this.#disks.call(call, { uri, domain: '1' });
+    await this.#datapathOf(uri).call(call, { uri, domain: '1' });
     return new Guest(socket, volume.read_write);
   }
 
-  /** The NBD server of a volume's disk, for further clients. */
+  #datapathOf(uri: string): Host {
+    return uri.startsWith('raw+') ? this.#rawDisks : this.#disks;
+  }
+
+  async #reach(uri: string): Promise<string> {
+    return uri.startsWith('raw+') ? await this.#rawDisks.device(uri) : await this.#disks.socket(uri);
+  }
+
+  /** The NBD server of a volume's disk, or the device of a raw one, for further clients. */
   async socket(volume: Volume): Promise<string> {
-    return await this.#disks.socket((await this.stat(volume)).uri[0] ?? '');
+    return await this.#reach((await this.stat(volume)).uri[0] ?? '');
   }
 
   /** Ends both. */
@@ -45,8 +55,8 @@ export class Guests {
 
   /** Lets a disk go. */
   async letGo(uri: string): Promise<void> {
-    await this.#disks.call('Datapath.deactivate', { uri, domain: '1' });
-    await this.#disks.call('Datapath.detach', { uri, domain: '1' });
+    await this.#datapathOf(uri).call('Datapath.deactivate', { uri, domain: '1' });
+    await this.#datapathOf(uri).call('Datapath.detach', { uri, domain: '1' });
   }
 
   /** What the first blocks of the first four mebibytes of a volume consist of, when its disk does not run. */

@@ -5,6 +5,7 @@ import { arrayFailover } from './array-failover.ts';
 import { attachAndDetach } from './attach.ts';
 import { coldStart } from './cold-start.ts';
 import { failover } from './failover.ts';
+import { fastDisks } from './fast-disks.ts';
 import { fsck } from './fsck.ts';
 import { full } from './full.ts';
 import { grow } from './grow.ts';
@@ -71,4 +72,5 @@ export const catalogue: readonly Scenario[] = [
   fsck,
   validate,
   report,
+  fastDisks,
 ];

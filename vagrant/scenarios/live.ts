@@ -6,7 +6,7 @@ import { eventually } from './support/eventually.ts';
 import { callDies, commandDies, imageFaultPoints, putFaultPoints } from './support/fault-points.ts';
 import type { Host } from './support/host.ts';
 import type { Volume } from './support/smapi.ts';
-import { type ActiveDisk, activate, attachSr, detachSr, type Sr } from './support/sr.ts';
+import { type ActiveDisk, activate, activateReadOnly, attachSr, detachSr, type Sr } from './support/sr.ts';
 import { createVolume, temporarySr } from './support/temporary-sr.ts';
 import { expectNoTraces } from './support/traces.ts';
 import { checkBlocks, longestGap, startWriter, type Writer } from './support/writer.ts';
@@ -120,9 +120,7 @@ async function growUnderIt({ host, step }: Stage, sr: Sr, { volume, disk, writer
     assert.equal(refused.params[0], 'VolumeInUse');
     return `${disk.device} has ${size} bytes; the longest write took ${longestGap(writer, from).toFixed(1)} s; on ${host(2).name}: ${refused.sentence}`;
   });
-  // The device of a kernel whose NBD devices cannot grow.
-  const isMap = (await host(1).sh('readlink -f "$1"', [disk.device])).startsWith('/dev/dm-');
-  const points = isMap ? [...running.resize, ...running.remap] : running.resize;
+  const points = [...running.resize, ...running.remap];
   await step(`Volume.resize, killed at ${points.length} points`, async () => {
     const from = writer.count;
     for (const point of points) {
@@ -207,22 +205,6 @@ async function loseTheHost(stage: Stage, sr: Sr, { volume, writer }: Written): P
     await disk.deactivate();
     return seen;
   });
-}
-
-async function activateReadOnly(host: Host, { uri: [uri = ''] }: Volume): Promise<ActiveDisk> {
-  const scheme = 'qcow2+file';
-  const disk = { uri, domain: 'u0_lab' };
-  const { implementations } = await host.call('Datapath.attach', disk, { scheme });
-  await host.call('Datapath.activate_readonly', disk, { scheme });
-  const device = implementations.find(([tag]) => tag === 'BlockDevice')?.[1].path;
-  assert(device !== undefined);
-  return {
-    device,
-    async deactivate() {
-      await host.call('Datapath.deactivate', disk, { scheme });
-      await host.call('Datapath.detach', disk, { scheme });
-    },
-  };
 }
 
 async function digest(host: Host, device: string): Promise<string> {

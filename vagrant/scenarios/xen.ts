@@ -4,7 +4,15 @@ import { readDigest, writeData } from './support/data.ts';
 import { becomeDom0 } from './support/dom0.ts';
 import type { Host } from './support/host.ts';
 import type { Volume } from './support/smapi.ts';
-import { type ActiveDisk, activate, attachSr, detachSr, type ImageFormat, type Sr } from './support/sr.ts';
+import {
+  type ActiveDisk,
+  activate,
+  attachSr,
+  detachSr,
+  type ImageFormat,
+  type Sr,
+  slowReturn,
+} from './support/sr.ts';
 import { createVolume, temporarySr } from './support/temporary-sr.ts';
 import { expectNoTraces } from './support/traces.ts';
 import { type GuestDisk, GuestWriter, guestDisk, XenGuest } from './support/xen-guest.ts';
@@ -99,23 +107,25 @@ async function useByBlkback(
     assert(Number(requests.trim().split('\n').at(-1)) > 0);
     return `${await writer.count()} blocks; blkback has done ${requests.trim().split('\n').at(-1)} requests to write`;
   });
-  if (format !== 'raw') {
-    await step('snapshots while the guest writes', async () => {
-      for (let taken = 0; taken < 3; taken++) {
-        await dom0.call('Volume.snapshot', { sr: sr.uuid, key });
-        await writer.more(10);
-      }
-      return `${await writer.count()} blocks without an error`;
-    });
-    await step('a merge while the guest writes', async () => {
-      for (const each of await dom0.call('SR.ls', { sr: sr.uuid }))
-        if (each.key !== key) await other.call('Volume.destroy', { sr: sr.uuid, key: each.key });
-      const { stdout } = await dom0.exec(['gfs2-sr', 'gc', 'run', sr.uuid], { timeout: 300_000 });
-      assert.match(stdout, /: 2 images merged/);
+  await step('snapshots while the guest writes', async () => {
+    for (let taken = 0; taken < 3; taken++) {
+      await dom0.call('Volume.snapshot', { sr: sr.uuid, key });
       await writer.more(10);
-      return `${stdout.trim()}; ${await writer.count()} blocks without an error`;
+    }
+    return `${await writer.count()} blocks without an error`;
+  });
+  await step('a merge while the guest writes', async () => {
+    for (const each of await dom0.call('SR.ls', { sr: sr.uuid }))
+      if (each.key !== key) await other.call('Volume.destroy', { sr: sr.uuid, key: each.key });
+    const { stdout } = await dom0.exec(['env', ...slowReturn, 'gfs2-sr', 'gc', 'run', sr.uuid], {
+      timeout: 600_000,
     });
-  }
+    // A raw disk also loses its overlay.
+    assert.match(stdout, format === 'raw' ? /: 3 images merged/ : /: 2 images merged/);
+    assert.deepEqual((await stat(dom0, sr, volume)).uri, volume.uri);
+    await writer.more(10);
+    return `${stdout.trim()}; ${await writer.count()} blocks without an error`;
+  });
   await step('the disk grows while the guest writes', async () => {
     const size = volume.virtual_size + 16n * mebibyte;
     if (format === 'vhd') {

@@ -2,7 +2,7 @@ import { formatDriver } from '../../formats/index.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
 import type { Handler } from '../../src/smapi/interface.ts';
 import { isUuid } from '../../src/uuid.ts';
-import { parseImageFormat } from '../config/device-config.ts';
+import { parseImageFormat, parseIsFast } from '../config/device-config.ts';
 import { concealSecrets, revealSecrets, shareSecrets } from '../config/secrets.ts';
 import { checkText, textLimits } from '../config/text.ts';
 import { checkTypedConfig, correctKeys } from '../config/typed-config.ts';
@@ -26,7 +26,13 @@ export const create: Handler<'SR.create'> = async ({ uuid, configuration: given,
   const imageFormat = parseImageFormat(configuration);
   const missing = formatDriver(imageFormat).findMissingTool();
   if (missing !== undefined) throw missing;
-  const identity = { uuid: uuid.toLowerCase(), name, description, imageFormat };
+  const identity = {
+    uuid: uuid.toLowerCase(),
+    name,
+    description,
+    imageFormat,
+    isFast: parseIsFast(configuration),
+  };
   const created = await provider.create(configuration, identity);
   return { ...concealSecrets(shareSecrets(created)), sr_uuid: identity.uuid };
 };

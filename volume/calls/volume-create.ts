@@ -2,27 +2,43 @@ import { sharableFormat } from '../../formats/index.ts';
 import type { Handler } from '../../src/smapi/interface.ts';
 import { getAttached } from '../attached/attached.ts';
 import type { Image } from '../catalog/images.ts';
+import type { CatalogReader } from '../catalog/locked.ts';
 import { addVolume, type VolumeRow } from '../catalog/volumes.ts';
 import { checkText, textLimits } from '../config/text.ts';
 import { ImageLocks } from '../images/lock.ts';
 import { changeCatalog } from '../store/catalog.ts';
 import { changeTree } from '../trees/tree-change.ts';
+import { makesFastDisks } from '../volumes/fast.ts';
 import { chooseKey, statNew } from '../volumes/new.ts';
 import { roundSize } from '../volumes/size.ts';
 
 /**
  * Volume.create: creates a volume of at least `size` bytes that reads as zeros. Its image only takes the space that
- * is written. It has the image format of the SR. A sharable volume is raw, because several hosts cannot write to
+ * is written, unless the SR makes fast disks. It has the image format of the SR. A sharable volume is raw, because several hosts cannot write to
  * another format at once.
  *
  * @throws NamedError `Sr_not_attached`; PluginError `InvalidText`, `InvalidSize`, `VolumeTooBig`, `ToolMissing`;
  * NumberedError `NoSpace`; as changeCatalog.
  */
-export const create: Handler<'Volume.create'> = async ({ sr, name, description, size, sharable }) => {
+export const create: Handler<'Volume.create'> = async ({ dbg, sr, name, description, size, sharable }) => {
   const attached = getAttached(sr);
   checkText(name, "the volume's name", textLimits.name);
   checkText(description, "the volume's description", textLimits.description);
   using locks = new ImageLocks(attached);
+  const rowOf = (database: CatalogReader, image: Image): VolumeRow => ({
+    key: chooseKey(database, attached, name),
+    name,
+    description,
+    readWrite: true,
+    sharable,
+    cbtEnabled: false,
+    keys: {},
+    image,
+  });
+  if (makesFastDisks(attached.path)) {
+    const { createFast } = await import('../volumes/create-fast.ts');
+    return await createFast(attached, locks, { dbg, size }, rowOf);
+  }
   return await changeCatalog(attached, async ({ database, imageFormat }) => {
     const format = sharable ? sharableFormat : imageFormat;
     const virtualSize = roundSize(size, format);
@@ -33,16 +49,7 @@ export const create: Handler<'Volume.create'> = async ({ sr, name, description, 
       virtualSize,
       physicalSize: 0n,
     };
-    const row: VolumeRow = {
-      key: chooseKey(database, attached, name),
-      name,
-      description,
-      readWrite: true,
-      sharable,
-      cbtEnabled: false,
-      keys: {},
-      image,
-    };
+    const row = rowOf(database, image);
     await changeTree(database, attached.path, locks, {
       call: 'create',
       what: `a volume of ${virtualSize} bytes`,

@@ -1,6 +1,7 @@
 import type { Handler } from '../../src/smapi/interface.ts';
 import { getAttached } from '../attached/attached.ts';
 import { VolumeInUseElsewhere } from '../images/lock.ts';
+import { allocateGrowth } from '../volumes/fast.ts';
 import { growHere } from '../volumes/grow-here.ts';
 
 /**
@@ -11,6 +12,7 @@ import { growHere } from '../volumes/grow-here.ts';
  */
 export const resize: Handler<'Volume.resize'> = async ({ sr, key, new_size }) => {
   const attached = getAttached(sr);
+  await allocateGrowth(attached, key, new_size);
   try {
     await growHere(attached, key, new_size);
   } catch (error) {

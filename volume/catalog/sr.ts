@@ -21,6 +21,8 @@ export interface SrIdentity {
 export interface NewSr extends SrIdentity {
   /** The format of the images of new volumes. */
   readonly imageFormat: ImageFormat;
+  /** Whether these images are preallocated. */
+  readonly isFast?: boolean;
 }
 
 /** The row of the SR in its catalog. */

@@ -23,6 +23,8 @@ export const deviceConfigHelp = {
   /** SR.create stores it in the SR. */
   'image-format':
     'Format of the images of new volumes: qcow2 (default), raw, or vhd for hosts with tapdisk; given to SR.create.',
+  'disk-type':
+    'thin (default), or fast: new disks are raw and take their full size at once; given to SR.create.',
   'preferred-image-formats':
     'The same as image-format, from Xen Orchestra: formats in the order of preference, separated by commas.',
   /** SR.create and SR.probe add it. */

@@ -80,12 +80,27 @@ export function parseDeviceConfig(configuration: Configuration): DeviceConfig {
 const defaultImageFormat: ImageFormat = 'qcow2';
 
 /**
+ * Whether new volumes are fast disks.
+ *
+ * @throws PluginError `InvalidConfiguration`.
+ */
+export function parseIsFast(configuration: Configuration): boolean {
+  const type = given(configuration, 'disk-type')?.trim().toLowerCase() ?? 'thin';
+  if (type !== 'thin' && type !== 'fast') throw invalid('disk-type is unknown; write thin or fast');
+  return type === 'fast';
+}
+
+/**
  * Reads the format for new images: `image-format`, or the first one of `preferred-image-formats` that this host can create.
  *
  * @throws PluginError `InvalidConfiguration`.
  */
 export function parseImageFormat(configuration: Configuration): ImageFormat {
   const name = given(configuration, 'image-format')?.trim().toLowerCase();
+  if (parseIsFast(configuration)) {
+    if (name === undefined || name === 'raw') return 'raw';
+    throw invalid('fast disks are raw; leave out image-format or disk-type');
+  }
   if (name === undefined) {
     const preferred = given(configuration, 'preferred-image-formats')?.toLowerCase().split(',') ?? [];
     const formats = new Set(preferred.map((each) => each.trim()).filter(isImageFormat));

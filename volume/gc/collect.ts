@@ -29,6 +29,7 @@ import { mergeImages } from './merge.ts';
 import type { MergeOptions, MergeOutcome } from './merge-steps.ts';
 import { Order, type Step } from './order.ts';
 import { recoverAll, recoverCatalog } from './recover.ts';
+import { returnToKernel } from './return-to-kernel.ts';
 import { survey } from './survey.ts';
 import { canMergeLive, listWork } from './work.ts';
 
@@ -94,7 +95,7 @@ async function mergeAll(sr: AttachedSr, options: MergeOptions): Promise<Omit<Col
       options.onProgress((done + progress) / (done + steps.length));
     try {
       const outcome = await take(sr, step, { ...options, onProgress });
-      if (outcome !== 'frozen') counts[outcome]++;
+      if (outcome !== 'frozen' && outcome !== 'stays') counts[outcome]++;
     } catch (error) {
       if (options.signal.aborted) throw error;
       const { uuid } = step.images.child;
@@ -112,15 +113,14 @@ async function take(
   sr: AttachedSr,
   { kind, images, freed }: Step,
   options: MergeOptions,
-): Promise<MergeOutcome | 'frozen'> {
+): Promise<MergeOutcome | 'frozen' | 'stays'> {
   const { parent, child } = images;
   // Each attempt would read all tables again.
   const files = [parent, child].map((image) => imageFile(sr.path, image));
   const damage = listNotedDamage().find(({ path }) => files.includes(path));
   if (damage !== undefined) throw new Error(damage.sentence);
-  return kind === 'merge'
-    ? await mergeImages(sr, { parent: parent.uuid, child: child.uuid }, options)
-    : await freezeLeaf(sr, images, freed);
+  if (kind === 'merge') return await mergeImages(sr, { parent: parent.uuid, child: child.uuid }, options);
+  return kind === 'freeze' ? await freezeLeaf(sr, images, freed) : await returnToKernel(sr, images, options);
 }
 
 function noteFailures(sr: AttachedSr, failed: ReadonlyMap<string, string>): void {
@@ -142,13 +142,13 @@ async function findAdvice(sr: AttachedSr): Promise<string | undefined> {
   return advise(sr.path, remedies, lacking, usableForMerges(space) + Number(sizeOfReserve(sr.path)));
 }
 
-/** A merge waits for the end of a disk if its parent is raw, or if several disks run above it. */
+/** A merge waits for the end of a disk if it is of a vhd into a raw image, or if several disks run above it. */
 function listShutdowns(database: CatalogReader, folder: string): readonly Remedy[] {
   return listWork(database, folder).merges.flatMap((images) => {
     const running = listWithDescendants(database, images.child.uuid)
       .flatMap(({ uuid }) => findWriter(database, uuid) ?? [])
       .filter(({ image }) => isWritten(srImage(folder, image)));
-    const blocking = canMergeLive(images.parent) ? running.slice(1) : running;
+    const blocking = canMergeLive(images) ? running.slice(1) : running;
     return blocking.length === 0 ? [] : [shutdownRemedy(blocking, images)];
   });
 }

@@ -7,8 +7,9 @@ import { findWriter } from '../catalog/volumes.ts';
 import { volumeUri } from '../images/uri.ts';
 import { hasSpaceToFreeze } from '../space/merge-space.ts';
 import { changeCatalog } from '../store/catalog.ts';
-import { addOverlayToRunningDisk, recoverLeaf } from '../trees/running-overlay.ts';
-import { canReplaceChild } from '../trees/switch.ts';
+import { recoverLeaf } from '../trees/recover-leaf.ts';
+import { addOverlayToRunningDisk } from '../trees/running-overlay.ts';
+import { canEndBelowDisk } from '../trees/switch.ts';
 import type { MergeOutcome } from './merge-steps.ts';
 import { listWork, sizeOf } from './work.ts';
 
@@ -22,7 +23,7 @@ type Outcome = 'frozen' | Extract<MergeOutcome, 'busy' | 'gone' | 'no-space'>;
  * @throws as {@link addEmptyOverlay}.
  */
 export async function freezeLeaf(sr: AttachedSr, leaf: MergeImages, freed: number): Promise<Outcome> {
-  if (!canReplaceChild(sr.path, leaf)) return 'busy';
+  if (!canEndBelowDisk(sr.path, leaf)) return 'busy';
   return await changeCatalog(sr, async ({ database }) => {
     const images = listWork(database, sr.path).leaves.find(({ child }) => child.uuid === leaf.child.uuid);
     if (images === undefined) return 'gone';
@@ -47,6 +48,7 @@ export async function addEmptyOverlay(
   const outcome = await withRunningDisk(volumeUri(folder, row), async (disk) => {
     if (disk.isMirrored === true || disk.prepare === undefined) return 'busy' as const;
     const own = await recoverLeaf(database, folder, disk, row.image);
+    if (own.uuid !== leaf) return 'gone' as const;
     const frozen = { ...own, uuid: crypto.randomUUID() };
     await addOverlayToRunningDisk(
       database,

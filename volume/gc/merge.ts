@@ -1,6 +1,7 @@
 /** Merges an image into its parent, also below a running disk of this host; see docs/internals/images.md. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import {
+  type DiskMerging,
   isDamage,
   type MergePair,
   mayRunHere,
@@ -26,7 +27,7 @@ import { reserveForMerge } from '../space/merge-space.ts';
 import { reserveSpace } from '../space/reservations.ts';
 import { changeCatalog } from '../store/catalog.ts';
 import { stopAt } from '../trees/merge-fault-points.ts';
-import { canReplaceChild, lockPair, moveToParent, replaceChild } from '../trees/switch.ts';
+import { canEndBelowDisk, canReplaceChild, lockPair, moveToParent, replaceChild } from '../trees/switch.ts';
 import {
   changeCatalogUnlessAborted,
   type MergeOptions,
@@ -150,7 +151,7 @@ async function start(
     await record(database, sr.path, images);
     return { lock, images, disk: undefined, write: () => writeOffline(sr.path, images, writeOptions) };
   }
-  if (!canReplaceChild(sr.path, images)) return 'busy';
+  if (!canEndBelowDisk(sr.path, images)) return 'busy';
   const disk = volumeUri(sr.path, writer);
   lock.setWriter(writer.image.uuid);
   const write = await withRunningDisk(disk, (running) =>
@@ -211,17 +212,19 @@ async function complete(
     removeMerge(database, merge);
     return 'gone';
   }
-  if (disk !== undefined) {
-    const replace = (): void => replaceChild(database, folder, images);
-    const isEnded = await withRunningDisk(disk, async ({ merging }) =>
-      merging?.end(toPair(folder, images), replace),
-    );
-    // If the disk was deactivated meanwhile, a later merge runs without it.
-    return isEnded === true ? 'merged' : 'gave-way';
+  const replace = async (running?: DiskMerging): Promise<void> => {
+    if (canReplaceChild(folder, images)) replaceChild(database, folder, images);
+    else await moveToParent(database, folder, lock.descriptors, images, running);
+  };
+  if (disk === undefined) {
+    await replace();
+    return 'merged';
   }
-  if (canReplaceChild(folder, images)) replaceChild(database, folder, images);
-  else await moveToParent(database, folder, lock.descriptors, images);
-  return 'merged';
+  const isEnded = await withRunningDisk(disk, async ({ merging }) =>
+    merging?.end(toPair(folder, images), () => replace(merging)),
+  );
+  // If the disk was deactivated meanwhile, a later merge runs without it.
+  return isEnded === true ? 'merged' : 'gave-way';
 }
 
 /**

@@ -6,7 +6,7 @@ import { guessByCatalog, guessFreed } from '../space/needed-space.ts';
 import { isLeafDue, type Work } from './work.ts';
 
 export interface Step {
-  readonly kind: 'merge' | 'freeze';
+  readonly kind: 'merge' | 'return' | 'freeze';
   readonly images: MergeImages;
   /** The estimated bytes that the merge frees. */
   readonly freed: number;
@@ -23,15 +23,18 @@ export class Order {
   }
 
   /** The steps that were not tried yet, the best one first. Reads images, so the caller must not hold the lock of the catalog. */
-  list({ merges, leaves }: Work, isFull: boolean): readonly Step[] {
+  list({ merges, leaves, returns }: Work, isFull: boolean): readonly Step[] {
     const steps = [
       ...merges.map((images) => ({ kind: 'merge', images }) as const),
+      ...returns.map((images) => ({ kind: 'return', images }) as const),
       ...leaves.map((images) => ({ kind: 'freeze', images }) as const),
     ];
     return steps
       .filter((step) => !this.#tried.has(nameOf(step)))
       .map((step) => ({ ...step, freed: this.#estimate(step) }))
-      .filter(({ kind, images, freed }) => kind === 'merge' || isLeafDue(this.#folder, images, freed, isFull))
+      .filter(
+        ({ kind, images, freed }) => kind !== 'freeze' || isLeafDue(this.#folder, images, freed, isFull),
+      )
       .toSorted((a, b) => b.freed - a.freed);
   }
 
@@ -53,5 +56,5 @@ export class Order {
 }
 
 function nameOf({ kind, images: { parent, child } }: Omit<Step, 'freed'>): string {
-  return kind === 'merge' ? `${parent.uuid} ${child.uuid}` : child.uuid;
+  return kind === 'merge' ? `${parent.uuid} ${child.uuid}` : `${kind} ${child.uuid}`;
 }

@@ -127,7 +127,7 @@ async function examine(sr: AttachedSr, { image, isLeaf }: Listed, options: Merge
   return (await shrink(sr, image, options)) ? 'done' : 'later';
 }
 
-/** Such a disk takes no overlay, so its image is shrunk when it has stopped. */
+/** An overlay would slow such a disk down, so its image is shrunk when it has stopped. */
 function runsRaw({ format }: Image): boolean {
   return formatDriver(format).staysOpen;
 }

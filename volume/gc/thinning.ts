@@ -7,6 +7,7 @@ import {
   listMerges,
   readInBackground,
 } from '../../formats/locks/index.ts';
+import { isPreallocated } from '../../formats/raw/preallocation.ts';
 import { SparseFile } from '../../formats/tools/holes.ts';
 import { log } from '../../src/posix/log.ts';
 import type { AttachedSr } from '../attached/attached.ts';
@@ -32,7 +33,8 @@ const pollInterval = 50;
 /** Whether an image stores many zeros. It may be in use. Only the first host that asks reads the image. */
 export async function isThick(folder: string, image: Image, signal: AbortSignal): Promise<boolean> {
   const [path, driver, size] = [imageFile(folder, image), formatDriver(image.format), sizeOf(folder, image)];
-  if (driver.eachStored === undefined || size <= minimum || isKnownThin(path)) return false;
+  if (driver.eachStored === undefined || size <= minimum || isKnownThin(path) || isPreallocated(path))
+    return false;
   using file = await SparseFile.open(path, driver, signal);
   if ((await file.estimateWaste()) > Math.max(minimum, size * part)) return true;
   noteThin(path);

@@ -20,6 +20,8 @@ export interface Work {
   readonly merges: readonly MergeImages[];
   /** Images to which disks of this host write. They can be frozen, and then be merged with their parents. */
   readonly leaves: readonly MergeImages[];
+  /** Those of the leaves whose parents are raw, and are needed for nothing else. */
+  readonly returns: readonly MergeImages[];
 }
 
 export function listWork(database: CatalogReader, folder: string): Work {
@@ -29,11 +31,16 @@ export function listWork(database: CatalogReader, folder: string): Work {
     .flatMap((disk) => {
       const images = findLeafMerge(database, parse(disk.path).name);
       if (images === undefined || imageFile(folder, images.child) !== disk.path) return [];
-      return canMergeLive(images.parent) && canMergeLive(images.child) ? [images] : [];
+      return canMergeLive(images) ? [images] : [];
     });
+  const open = leaves.filter((leaf) => mayGetOverlay(database, leaf, merges));
   return {
     merges: merges.filter(({ child }) => !leaves.some((leaf) => leaf.child.uuid === child.uuid)),
-    leaves: leaves.filter((leaf) => mayGetOverlay(database, leaf, merges)),
+    leaves: open,
+    returns: open.filter(
+      ({ parent, child }) =>
+        formatDriver(parent.format).staysOpen && merges.some((merge) => merge.child.uuid === child.uuid),
+    ),
   };
 }
 
@@ -68,12 +75,12 @@ function mayGetOverlay(
   merges: readonly MergeImages[],
 ): boolean {
   const chain = listChain(database, child);
-  const [, parent, grandparent] = chain;
-  const isWaiting = canMergeLive(grandparent) && merges.some((merge) => merge.child.uuid === parent?.uuid);
+  const isWaiting = merges.some((merge) => merge.child.uuid === child.parent && canMergeLive(merge));
   return !isWaiting && chain.length < depthLimit;
 }
 
-/** Whether an image of this format can be merged below a running disk. */
-export function canMergeLive(image: Image | undefined): boolean {
-  return image !== undefined && formatDriver(image.format).mergeIntoParent !== undefined;
+/** Whether images of these formats can be merged below a running disk. */
+export function canMergeLive({ parent, child }: MergeImages): boolean {
+  const { mergeIntoParent, changesParent } = formatDriver(child.format);
+  return mergeIntoParent !== undefined && (parent.format === child.format || changesParent);
 }

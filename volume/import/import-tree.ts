@@ -37,6 +37,7 @@ import { imageFile } from '../layout/sr-folder.ts';
 import { keepHeadroom, requireCopySpace, reserveSpace } from '../space/headroom.ts';
 import { type Catalog, changeCatalog } from '../store/catalog.ts';
 import type { Progress } from '../tasks/run.ts';
+import { makeFast, makesFastDisks } from '../volumes/fast.ts';
 import { roundSize } from '../volumes/size.ts';
 import { chainOf, type ImportTree, type NewVolume } from './form-trees.ts';
 import { sourceKeys } from './import-state.ts';
@@ -68,12 +69,22 @@ export async function importTree(
   const before = new SourceStates();
   for (const { chain } of tree.volumes) await before.read(chain);
   await before.requireUnchanged();
-  const copies = await makeCopies(sr, locks, tree, needs);
+  const isFast = makesFastDisks(sr.path);
+  const roots = isFast ? tree.images.filter(({ parent }) => parent === undefined) : [];
+  const copies = await makeCopies(
+    sr,
+    locks,
+    tree,
+    new Map([...needs, ...roots.map(({ file, size }) => [file, Number(size)] as const)]),
+  );
   try {
     const digests = new SourceDigests();
-    await keepHeadroom(sr.path, progress.signal, (signal) =>
-      fillCopies(sr, locks, copies, digests, { ...progress, signal }),
-    );
+    await keepHeadroom(sr.path, progress.signal, async (signal) => {
+      await fillCopies(sr, locks, copies, digests, { ...progress, signal });
+      for (const { source, image } of copies) {
+        if (roots.includes(source)) await makeFast(sr.path, image, { signal, report: () => {} });
+      }
+    });
     const volumes: NewVolume[] = [];
     for (const volume of tree.volumes) {
       const keys = sourceKeys(

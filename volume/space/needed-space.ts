@@ -1,4 +1,5 @@
 import { formatDriver, type HeldPart, listHeld } from '../../formats/index.ts';
+import { isPreallocated } from '../../formats/raw/preallocation.ts';
 import type { MergeImages } from '../catalog/mergeable.ts';
 import { allocatedSize } from '../images/allocation.ts';
 import { imageFile } from '../layout/sr-folder.ts';
@@ -24,6 +25,10 @@ export async function neededSpace(
   { parent, child }: MergeImages,
   free: bigint,
 ): Promise<bigint> {
+  if (isPreallocated(imageFile(folder, parent))) {
+    const lacking = child.virtualSize - (allocatedSize(imageFile(folder, parent)) ?? 0n);
+    return withTables(lacking > 0n ? lacking : 0n);
+  }
   const most = withTables(allocatedSize(imageFile(folder, child)) ?? 0n);
   if (most <= free) return most;
   const above = await listHeld(child.format, imageFile(folder, child));
@@ -39,8 +44,9 @@ export async function neededSpace(
 
 /** Estimates the bytes that a merge frees. The images may be in use. Undefined if only the sizes of their files tell that. */
 export function estimateFreed(folder: string, { parent, child }: MergeImages): number | undefined {
-  if (parent.format !== child.format) return undefined;
   const [above, below] = [imageFile(folder, child), imageFile(folder, parent)];
+  if (parent.format !== child.format)
+    return isPreallocated(below) ? Number(allocatedSize(above) ?? 0n) : undefined;
   const freed = formatDriver(child.format).estimateFreed?.(above, below);
   return freed === undefined ? undefined : Math.min(freed, Number(allocatedSize(below) ?? 0n));
 }

@@ -1,6 +1,7 @@
 /** Creates the files of an SR in an existing directory. */
 import { closeSync, constants, existsSync, fstatSync, openSync, renameSync, rmSync } from 'node:fs';
 import { makeLockFolders } from '../../formats/locks/index.ts';
+import { markPreallocated } from '../../formats/raw/preallocation.ts';
 import { syncDirectory, syncFile } from '../../src/atomic-file.ts';
 import { faultPoint } from '../../src/fault-point.ts';
 import { lock } from '../../src/locks/flock.ts';
@@ -37,6 +38,7 @@ export async function makeSr(folder: string, identity: NewSr): Promise<void> {
       }
       makeLockFolders(locksFolder(folder));
       faultPoint('create.locked');
+      markPreallocated(imagesFolder(folder), identity.isFast === true);
       makeCatalog(folder, identity);
     } finally {
       closeSync(lockFile);

@@ -30,7 +30,36 @@ export const runningFaultPoints = {
   ],
 } as const;
 
-/** The fault points of live-resize in datapath/nbd/remap.ts. It runs if the kernel cannot grow an NBD device. */
+/** The same for a raw disk. They include the steps of datapath/kernel-path/. */
+export const rawFaultPoints = {
+  snapshot: [
+    ...[
+      'live-snapshot.intent',
+      'live-snapshot.made',
+      'kernel.started',
+      'kernel.connected',
+      'live-snapshot.frozen',
+    ],
+    ...['live-snapshot.committed', 'kernel.handed-over', 'kernel.suspended', 'kernel.loaded', 'kernel.led'],
+    ...['kernel.unbound', 'live-snapshot.rows'],
+  ],
+  /** Of garbage collection, which returns the disk to the kernel. */
+  return: [
+    ...['merge.written', 'live-merge.switched', 'merge.rows', 'merge.rebased', 'return.made', 'kernel.bound'],
+    ...[
+      'kernel.held',
+      'return.written',
+      'return.emptied',
+      'kernel.led',
+      'return.switched',
+      'return.rows',
+      'kernel.disconnected',
+    ],
+  ],
+  resize: ['live-resize.resized', 'live-resize.loop-grown'],
+} as const;
+
+/** The fault points of live-resize in datapath/nbd/remap.ts. It runs if the disk has a block device. */
 export const remapFaultPoints = ['live-resize.next-connected', 'live-resize.resumed'] as const;
 
 function ofRunning(call: string): readonly string[] {
@@ -45,8 +74,18 @@ function ofRunning(call: string): readonly string[] {
   ];
 }
 
+/** Those of gfs2-sr volume convert. */
+export const convertFaultPoints = [
+  'convert.intent',
+  'convert.made',
+  'convert.filled',
+  'convert.frozen',
+  'convert.rows',
+  'convert.removed',
+] as const;
+
 /** A call that changes images. */
-export type ImageCall = keyof typeof imageFaultPoints | keyof typeof runningFaultPoints;
+export type ImageCall = keyof typeof imageFaultPoints | keyof typeof runningFaultPoints | 'convert';
 
 /**
  * Kills this process if a test has chosen this fault point.

@@ -43,6 +43,17 @@ export const runningMergeFaultPoints = {
     'merge.renamed',
     'merge.rows',
   ],
+  /** Of a qcow2 image into a raw one. */
+  raw: [
+    'merge.written',
+    'live-merge.opened',
+    'live-merge.switched',
+    'merge.frozen',
+    'merge.rows',
+    'merge.rebased',
+    'merge.marked',
+    'merge.removed',
+  ],
   vhd: [
     'merge.recorded',
     'merge.begun',

@@ -7,8 +7,7 @@
 
 import { linkSync } from 'node:fs';
 import type { RunningDisk } from '../../datapath/running/index.ts';
-import { formatDriver } from '../../formats/index.ts';
-import { hasOrphanedMerge, makeDiskFile, removeStaleMerges } from '../../formats/locks/index.ts';
+import { makeDiskFile } from '../../formats/locks/index.ts';
 import { syncFile } from '../../src/atomic-file.ts';
 import { Reverter } from '../../src/call/reverter.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
@@ -21,16 +20,15 @@ import {
   removeImage,
   setParent,
   setPhysicalSize,
-  setVirtualSize,
 } from '../catalog/images.ts';
-import { addIntent, listIntents, markLongRunning, removeIntent } from '../catalog/intents.ts';
+import { addIntent, markLongRunning, removeIntent } from '../catalog/intents.ts';
 import type { CatalogWriter } from '../catalog/locked.ts';
 import { moveMerge } from '../catalog/merges.ts';
 import { addReplacement } from '../catalog/replacements.ts';
 import { findVolumeAttribute } from '../catalog/volume-attribute.ts';
 import { allocatedSize } from '../images/allocation.ts';
 import { writeVolumeAttribute } from '../images/attributes.ts';
-import { makeImage, markFrozen, removeImageFile } from '../images/files.ts';
+import { makeImage, removeImageFile } from '../images/files.ts';
 import { srImage } from '../images/lock.ts';
 import { imageFile } from '../layout/sr-folder.ts';
 import { type ImageCall, stopAt } from './fault-points.ts';
@@ -161,45 +159,8 @@ function undoRename(database: CatalogWriter, folder: string, { leaf, frozen, ove
   writeVolumeAttribute(imageFile(folder, leaf), findVolumeAttribute(database, leaf.uuid));
 }
 
-/**
- * Cleans up at a running disk after calls and garbage collection that died.
- *
- * @param leaf the disk's own image.
- * @returns the leaf with its present size.
- */
-export async function recoverLeaf(
-  database: CatalogWriter,
-  folder: string,
-  { merging, recover }: RunningDisk,
-  leaf: Image,
-): Promise<Image> {
-  await recover?.();
-  const image = srImage(folder, leaf);
-  if (hasOrphanedMerge(image)) {
-    // The owner of the merge is dead, so the merge would not stop when another host needs its images.
-    await merging?.giveUp();
-    removeStaleMerges(image);
-  }
-  await completeFreeze(database, folder, leaf);
-  if (!listIntents(database).some(({ uuid }) => uuid === leaf.uuid)) return leaf;
-  // An overlay with the old size would shrink the disk and cut off data of the guest.
-  const { size } = formatDriver(leaf.format).readHeader(imageFile(folder, leaf));
-  if (size <= leaf.virtualSize) return leaf;
-  setVirtualSize(database, leaf.uuid, size);
-  return { ...leaf, virtualSize: size };
-}
-
-/** Completes a freeze whose process died. The disk does not write to the frozen image any more. */
-async function completeFreeze(database: CatalogWriter, folder: string, leaf: Image): Promise<void> {
-  const frozen = leaf.parent === undefined ? undefined : findImage(database, leaf.parent);
-  if (frozen === undefined || !listIntents(database).some(({ uuid }) => uuid === frozen.uuid)) return;
-  await formatDriver(frozen.format).recover?.(imageFile(folder, frozen), []);
-  markFrozen(imageFile(folder, frozen), true);
-  removeIntent(database, frozen);
-}
-
 /** Removes the new images that have no row. A failed transaction may have been committed. */
-function removeUnused(database: CatalogWriter, folder: string, images: readonly Image[]): void {
+export function removeUnused(database: CatalogWriter, folder: string, images: readonly Image[]): void {
   const unused = images.filter(({ uuid }) => findImage(database, uuid) === undefined);
   for (const image of unused) removeImageFile(folder, image);
   inTransaction(database, () => {

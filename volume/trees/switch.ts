@@ -2,6 +2,7 @@
 
 import { lstatSync, renameSync } from 'node:fs';
 import { dirname } from 'node:path';
+import type { DiskMerging } from '../../datapath/running/index.ts';
 import { formatDriver, type Inherited } from '../../formats/index.ts';
 import { isUsed, lockMerge, type MergeLock, removeDiskFile } from '../../formats/locks/index.ts';
 import { syncDirectory } from '../../src/atomic-file.ts';
@@ -40,6 +41,14 @@ import { stopAt } from './merge-fault-points.ts';
 export function canReplaceChild(folder: string, { parent, child }: MergeImages): boolean {
   if (parent.format !== child.format) return false;
   return formatDriver(parent.format).canReplace(imageFile(folder, parent), imageFile(folder, child));
+}
+
+/** Whether a merge can end while a disk runs above both images. */
+export function canEndBelowDisk(folder: string, images: MergeImages): boolean {
+  const { parent, child } = images;
+  return parent.format === child.format
+    ? canReplaceChild(folder, images)
+    : formatDriver(child.format).changesParent;
 }
 
 /**
@@ -135,12 +144,15 @@ export function lockPair(
  * child. The caller holds the merge locks of both images.
  *
  * If the process dies, the next call makes headers and modes match the rows.
+ *
+ * @param running of a disk that runs above the images. It changes the headers of the images that it has open.
  */
 export async function moveToParent(
   database: CatalogWriter,
   folder: string,
   inherit: Inherited,
   { parent, child }: MergeImages,
+  running?: DiskMerging,
 ): Promise<void> {
   assertMerged(database, { parent, child });
   const children = listChildren(database, child.uuid);
@@ -160,7 +172,9 @@ export async function moveToParent(
   });
   stopAt('rows');
   for (const [index, image] of children.entries()) {
-    await setBacking(image, imageFile(folder, image), backingOn(parent), inherit);
+    const pair = { parent: imageFile(folder, parent), child: imageFile(folder, image) };
+    if ((await running?.nameParent?.(pair)) !== true)
+      await setBacking(image, pair.child, backingOn(parent), inherit);
     stopAt('rebased', index);
     removeIntent(database, image);
   }

@@ -67,7 +67,7 @@ function requireLimitable(database: CatalogReader, row: VolumeRow): void {
   if (hasLimits(`${format}+file`)) return;
   throw new PluginError(
     'LimitsUnsupported',
-    `The volume ${describeVolume(row)} has the format ${format}, but only qcow2 disks can have limits. Copy it to an SR with image-format=qcow2.`,
+    `The volume ${describeVolume(row)} has the format ${format}, but only qcow2 disks can have limits. ${format === 'raw' ? `Run gfs2-sr volume convert ${row.key} --to thin.` : 'Copy it to an SR with image-format=qcow2.'}`,
   );
 }
 

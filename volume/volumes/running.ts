@@ -12,7 +12,9 @@ import { volumeUri } from '../images/uri.ts';
 import { imageFile } from '../layout/sr-folder.ts';
 import { requireShallow } from '../trees/depth.ts';
 import { stopAt } from '../trees/fault-points.ts';
-import { addOverlayToRunningDisk, recoverLeaf } from '../trees/running-overlay.ts';
+import { addOverlayToRawDisk } from '../trees/raw-overlay.ts';
+import { dropUnusedOverlay, recoverLeaf } from '../trees/recover-leaf.ts';
+import { addOverlayToRunningDisk } from '../trees/running-overlay.ts';
 
 /** A new volume with the content of a running disk. */
 export interface RunningCopy {
@@ -41,20 +43,17 @@ export async function copyRunning(
     if (disk.prepare === undefined) return undefined;
     const leaf = await recoverLeaf(database, folder, disk, row.image);
     requireShallow(database, leaf, row, true);
-    const frozen = { ...leaf, uuid: crypto.randomUUID() };
+    const { staysOpen } = formatDriver(leaf.format);
+    const frozen = staysOpen ? leaf : { ...leaf, uuid: crypto.randomUUID() };
     const copy = volume(frozen);
-    await addOverlayToRunningDisk(
-      database,
-      folder,
-      disk,
-      { leaf, frozen },
-      {
-        call,
-        what,
-        makes: copy.image.uuid === frozen.uuid ? [] : [copy.image],
-        rows: () => add(copy),
-      },
-    );
+    const change = {
+      call,
+      what,
+      makes: copy.image.uuid === frozen.uuid ? [] : [copy.image],
+      rows: () => add(copy),
+    };
+    if (staysOpen) await addOverlayToRawDisk(database, folder, disk, leaf, change);
+    else await addOverlayToRunningDisk(database, folder, disk, { leaf, frozen }, change);
     return copy.key;
   });
 }
@@ -101,11 +100,11 @@ export async function growRunning(
   row: VolumeRow,
   size: bigint,
 ): Promise<boolean> {
-  const { image } = row;
-  const file = imageFile(folder, image);
-  const driver = formatDriver(image.format);
   const hasGrown = await withRunningDisk(volumeUri(folder, row), async (disk) => {
     if (disk.grow === undefined) return false;
+    const image = await dropUnusedOverlay(database, folder, disk, row.image);
+    const file = imageFile(folder, image);
+    const driver = formatDriver(image.format);
     // Keep the intent of an earlier call.
     const hadIntent = listIntents(database).some(({ uuid }) => uuid === image.uuid);
     inTransaction(database, () => {

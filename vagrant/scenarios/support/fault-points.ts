@@ -18,6 +18,7 @@ export type FaultPoints = Readonly<
 export interface ImageFaultPoints {
   readonly images: Readonly<Record<string, readonly string[]>>;
   readonly merges: Readonly<Record<'replace' | 'move', readonly string[]>>;
+  readonly raw: Readonly<Record<'snapshot' | 'return' | 'resize', readonly string[]>>;
   readonly running: Readonly<Record<'snapshot' | 'resize' | 'remap' | 'merge', readonly string[]>>;
 }
 
@@ -84,9 +85,14 @@ export async function callDies<N extends CallName>(
 }
 
 /** Runs gfs2-sr, which dies at a point. */
-export async function commandDies(host: Host, words: readonly string[], point: string): Promise<void> {
+export async function commandDies(
+  host: Host,
+  words: readonly string[],
+  point: string,
+  settings: readonly string[] = [],
+): Promise<void> {
   const { exitCode, stderr } = await host.exec(
-    ['env', `GFS2_SR_FAULT=${point}`, `${installation}/usr/sbin/gfs2-sr`, ...words],
+    ['env', ...settings, `GFS2_SR_FAULT=${point}`, `${installation}/usr/sbin/gfs2-sr`, ...words],
     { expect: 'any', timeout: 300_000 },
   );
   assert(exitCode !== 0 && /ended with status 137\b/.test(stderr), `it never came to ${point}: ${stderr}`);

@@ -80,6 +80,10 @@ export interface Calls {
   'Volume.copy': [OnVolume & { dest_sr: string }, Volume];
   'Volume.compose': [OnVolume & { key2: string }, null];
   'Volume.enable_cbt': [OnVolume, null];
+  'Volume.list_changed_blocks': [
+    OnVolume & { key2: string; offset: bigint; length: bigint },
+    { granularity: bigint; bitmap: string },
+  ];
   'Volume.data_destroy': [OnVolume, null];
   'Volume.destroy': [OnVolume, null];
   'Volume.stat': [OnVolume, Volume];

@@ -64,14 +64,17 @@ export async function createSr(
   target: IscsiTarget,
   lun: LunName,
   name: string,
-  format: ImageFormat = 'raw',
+  format: ImageFormat | 'fast' = 'raw',
   provider?: Provider,
 ): Promise<Sr> {
   await target.erase(lun);
   const uuid = crypto.randomUUID();
   const configuration = await host.call('SR.create', {
     uuid,
-    configuration: { ...(await lunConfig(target, lun, provider)), 'image-format': format },
+    configuration: {
+      ...(await lunConfig(target, lun, provider)),
+      [format === 'fast' ? 'disk-type' : 'image-format']: format,
+    },
     name,
     description: `made by ${host.name}`,
   });
@@ -124,3 +127,23 @@ export async function activate(host: Host, volume: Volume, domain = 'u0_lab'): P
     },
   };
 }
+
+/** Lets a host read a snapshot, as xapi does for a backup. */
+export async function activateReadOnly(host: Host, { uri: [uri = ''] }: Volume): Promise<ActiveDisk> {
+  const scheme = uri.slice(0, uri.indexOf(':'));
+  const disk = { uri, domain: 'u0_lab' };
+  const { implementations } = await host.call('Datapath.attach', disk, { scheme });
+  await host.call('Datapath.activate_readonly', disk, { scheme });
+  const device = implementations.find(([tag]) => tag === 'BlockDevice')?.[1].path;
+  if (device === undefined) throw new Error(`${scheme} gave no block device.`);
+  return {
+    device,
+    async deactivate() {
+      await host.call('Datapath.deactivate', disk, { scheme });
+      await host.call('Datapath.detach', disk, { scheme });
+    },
+  };
+}
+
+/** The environment of garbage collection. An emulated host takes longer to start qemu-img than a guest may wait on a real one. */
+export const slowReturn = ['GFS2_SR_RETURN_MS=60000'];

@@ -14,7 +14,7 @@ export async function temporarySr(
   maker: Host,
   lun: LunName,
   name: string,
-  format?: ImageFormat,
+  format?: ImageFormat | 'fast',
   provider?: Provider,
 ): Promise<Sr> {
   const made: Sr[] = [];

@@ -6,7 +6,7 @@ import type { Host } from './host.ts';
 import { programCommand, putProgram } from './on-host.ts';
 
 /** Blocks on a device, after which a writer begins again at the first place: 4 MiB. */
-const room = 1024;
+const usualRoom = 1024;
 /** Milliseconds; longer than any scenario. */
 const maxRunTime = 24 * 3_600_000;
 
@@ -21,6 +21,8 @@ export interface Acknowledgement {
 /** A writer on a host. */
 export interface Writer {
   readonly stamp: string;
+  /** Blocks on its device. */
+  readonly room: number;
   readonly acknowledgements: readonly Acknowledgement[];
   /** How many blocks are on the medium. */
   readonly count: number;
@@ -33,9 +35,14 @@ export interface Writer {
 /**
  * Starts to write to a device. Its host may lose its power meanwhile: what it said by then counts.
  *
- * @param together how many blocks are flushed at once; {@link room} is a multiple of it.
+ * @param together how many blocks are flushed at once; `room` is a multiple of it.
  */
-export async function startWriter(host: Host, device: string, together = 1): Promise<Writer> {
+export async function startWriter(
+  host: Host,
+  device: string,
+  together = 1,
+  room = usualRoom,
+): Promise<Writer> {
   const stamp = `${host.name}-${crypto.randomUUID()}`;
   const stopFile = `/run/lab-stop-${stamp}`;
   await putProgram(host, 'write-blocks');
@@ -64,6 +71,7 @@ export async function startWriter(host: Host, device: string, together = 1): Pro
   };
   const writer: Writer = {
     stamp,
+    room,
     acknowledgements,
     get count() {
       return count;
@@ -92,8 +100,12 @@ export function longestGap({ acknowledgements }: Writer, from = 1): number {
 }
 
 /** Compares what is on a device with what a writer said to be there; fails where something is missing. */
-export async function checkBlocks(host: Host, device: string, writer: Writer): Promise<string> {
-  const { count } = writer;
+export async function checkBlocks(
+  host: Host,
+  device: string,
+  writer: Pick<Writer, 'stamp' | 'room' | 'count'>,
+): Promise<string> {
+  const { count, room } = writer;
   await putProgram(host, 'check-blocks');
   const wrong = await host.sh(
     'dd if="$1" bs="$2" count="$3" iflag=direct,fullblock status=none | (shift 3; exec "$@")',

@@ -1,14 +1,24 @@
 /**
- * Device-mapper devices on top of NBD devices. Such a map can move to another NBD device while it is in use
+ * The device-mapper device in front of a disk. Users open this map, so the NBD or loop device below it can change while the disk runs
  * (dmsetup(8)).
- *
- * They are needed because an NBD device of Linux before 5.3 keeps the size that it was connected with
- * (drivers/block/nbd.c).
  */
+import { randomBytes } from 'node:crypto';
+import { closeSync, existsSync, openSync } from 'node:fs';
+import { release } from 'node:os';
 import { hasCommand } from '../../src/commands/find-command.ts';
 import { privateUuid } from '../../src/private-map.ts';
 import { listFolder, readText } from '../../src/proc.ts';
-import { type NbdDevice, nbdPath } from './device.ts';
+
+/** A device below a map. */
+export interface LowerDevice {
+  /** The kernel's name, such as `nbd3`. */
+  readonly name: string;
+  /** Bytes of the disk. */
+  readonly size: number;
+}
+
+/** udev's rule (packaging/carried/11-gfs2-iscsi-sr.rules) knows our maps by this. */
+const prefix = 'gfs2-sr-';
 
 /**
  * Milliseconds for one run of dmsetup, which waits for earlier requests and for udev. It must be shorter than
@@ -16,9 +26,30 @@ import { type NbdDevice, nbdPath } from './device.ts';
  */
 const timeout = 20_000;
 
-/** Whether this host can make maps. */
-export function hasMaps(): boolean {
-  return hasCommand('dmsetup');
+/** Whether this host can make maps. Loads the kernel's module if necessary. */
+export async function hasMaps(): Promise<boolean> {
+  if (!hasCommand('dmsetup')) return false;
+  if (hasControl()) return true;
+  if (!existsSync(`/lib/modules/${release()}`)) return false;
+  const { run } = await import('../../src/commands/run.ts');
+  await run('modprobe', ['dm_mod'], { expect: [0, 1] });
+  return hasControl();
+}
+
+function hasControl(): boolean {
+  try {
+    closeSync(openSync('/dev/mapper/control', 'r+'));
+    return true;
+  } catch (error) {
+    const { code = '' } = error as NodeJS.ErrnoException;
+    if (['ENOENT', 'ENODEV', 'ENXIO', 'EPERM'].includes(code)) return false;
+    throw error;
+  }
+}
+
+/** The name is random, because a map that lost its disk may still exist. */
+export function newMapName(): string {
+  return `${prefix}${randomBytes(8).toString('hex')}`;
 }
 
 /**
@@ -27,16 +58,25 @@ export function hasMaps(): boolean {
  * @param known the name that the map got when it was made. Without it, all devices are searched.
  */
 export function mapDevice(name: string, known?: string): string | undefined {
-  return findNamed(name, known === undefined ? listFolder('/sys/block') : [known]);
+  return (known === undefined ? listFolder('/sys/block') : [known]).find((node) => nameOf(node) === name);
 }
 
-/** The kernel's name of a map that was just made on a device. */
-export function mapAbove(name: string, { number }: NbdDevice): string | undefined {
-  return findNamed(name, listFolder(`/sys/block/nbd${number}/holders`));
+/** One of our maps. */
+export interface FoundMap {
+  readonly name: string;
+  /** The kernel's name, such as `dm-3`. */
+  readonly node: string;
 }
 
-function findNamed(name: string, devices: readonly string[]): string | undefined {
-  return devices.find((device) => readText(`/sys/block/${device}/dm/name`) === name);
+/** Finds the map in front of a device such as `loop3`. */
+export function mapAbove(device: string): FoundMap | undefined {
+  return listFolder(`/sys/block/${device}/holders`)
+    .map((node) => ({ node, name: nameOf(node) ?? '' }))
+    .find(({ name }) => name.startsWith(prefix));
+}
+
+function nameOf(node: string): string | undefined {
+  return readText(`/sys/block/${node}/dm/name`);
 }
 
 /** The devices below a map, such as `nbd3`, including one that was only loaded. */
@@ -50,7 +90,7 @@ export function devicesBelow(name: string, known?: string): readonly string[] {
  *
  * @throws CommandError with the words of dmsetup, as all functions below.
  */
-export async function createMap(name: string, device: NbdDevice, readOnly: boolean): Promise<void> {
+export async function createMap(name: string, device: LowerDevice, readOnly: boolean): Promise<void> {
   await dmsetup(
     'create',
     name,
@@ -70,7 +110,7 @@ export async function suspendMap(name: string): Promise<void> {
 }
 
 /** Loads another device into a map. The map uses that device, and its size, from the next resume on. */
-export async function loadMap(name: string, device: NbdDevice): Promise<void> {
+export async function loadMap(name: string, device: LowerDevice): Promise<void> {
   await dmsetup('load', name, '--table', table(device));
 }
 
@@ -81,15 +121,19 @@ export async function clearMap(name: string): Promise<void> {
 
 /** Resumes requests to a map. */
 export async function resumeMap(name: string): Promise<void> {
-  await dmsetup('resume', name);
+  // With a loaded device, this also suspends a map that runs.
+  await dmsetup('resume', '--nolockfs', name);
 }
 
-/** The number of the NBD device that a map sends its requests to; undefined if there is none. */
-export async function numberBelow(name: string): Promise<number | undefined> {
+/** The device that a map sends its requests to, such as `nbd3`; undefined if there is none. */
+export async function deviceBelow(name: string): Promise<string | undefined> {
   const device = /linear ([0-9]+:[0-9]+)/.exec(await dmsetup('table', name))?.[1];
-  const event = readText(`/sys/dev/block/${device}/uevent`) ?? '';
-  const number = /^DEVNAME=nbd([0-9]+)$/m.exec(event)?.[1];
-  return number === undefined ? undefined : Number(number);
+  return /^DEVNAME=(.+)$/m.exec(readText(`/sys/dev/block/${device}/uevent`) ?? '')?.[1];
+}
+
+/** Removes a map when its last user closes it. Their requests succeed until then. */
+export async function removeMapWhenClosed(name: string): Promise<void> {
+  await dmsetup('remove', '--deferred', name);
 }
 
 /** Removes a map, even if it is in use. All further requests then fail, and the map disappears with its last user. */
@@ -109,8 +153,8 @@ export async function removeUnusedMap(name: string): Promise<boolean> {
   }
 }
 
-function table(device: NbdDevice): string {
-  return `0 ${device.size / 512} linear ${nbdPath(device)} 0`;
+function table(device: LowerDevice): string {
+  return `0 ${device.size / 512} linear /dev/${device.name} 0`;
 }
 
 async function dmsetup(command: string, ...args: readonly string[]): Promise<string> {
