@@ -75,7 +75,7 @@ export class Lun {
     };
   }
 
-  /** Makes an SR in a folder, and mounts a gfs2 for its images. A shared SR would need a cluster. */
+  /** Makes an SR in a folder, and mounts a gfs2 for its images. A shared SR would need a cluster. Its raw disks are fast ones. */
   async sr(size: number, format: 'qcow2' | 'raw'): Promise<Way> {
     const [volume, sr] = [await this.#volume(size), crypto.randomUUID()];
     const path = `/run/${sr}`;
@@ -96,6 +96,7 @@ export class Lun {
         ...texts,
       });
       const { key, uri } = JSON.parse(made) as { key: string; uri: string[] };
+      if (format === 'raw') await this.#machine.run(`gfs2-sr volume convert ${key} --to fast`);
       const disk = { uri: uri[0], domain: '1' };
       const attached = await this.#call(`datapath/${format}+file/Datapath.attach`, disk);
       await this.#call(`datapath/${format}+file/Datapath.activate`, disk);

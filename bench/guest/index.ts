@@ -65,7 +65,7 @@ export async function benchGuest(
   const fast = new Lun(machine, '/dev/sda');
   await runOnFastLun(
     machine,
-    { ...(await waysTo(machine, fast)), raw: await fast.sr(384 * MiB, 'raw') },
+    { ...(await waysTo(machine, fast)), fast: await fast.sr(448 * MiB, 'raw') },
     measureAt('sda'),
   );
   // The disk in memory takes only the pages that are written.

@@ -144,7 +144,7 @@ it('is completed by bash, with the SRs of this host', () => {
     return execFileSync('bash', ['-c', program, 'bash', ...words], { env, encoding: 'utf8' }).trim();
   };
   expect(complete('vol')).toBe('volume');
-  expect(complete('volume', '')).toBe('ls tree limit release');
+  expect(complete('volume', '')).toBe('ls tree convert limit release');
   expect(complete('sr', 'repair', '')).toBe(host.uuid);
   expect(complete('sr', 'repair', host.uuid, '--y')).toBe('--yes');
   expect(complete('gc', 'run', '--rate', '')).toBe('');
