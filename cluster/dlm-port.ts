@@ -3,11 +3,11 @@
  * host that has died (SCTP).
  */
 import { writeFileSync } from 'node:fs';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { run } from '../src/commands/run.ts';
 import { log } from '../src/posix/log.ts';
 import { readLines, readText } from '../src/proc.ts';
 import { PluginError } from '../src/smapi/errors.ts';
+import { waitUntil } from '../src/wait.ts';
 import { defaultToken } from './configuration.ts';
 import { tokenOf } from './corosync-conf.ts';
 import { kernelLockspaces } from './dlm.ts';
@@ -32,16 +32,11 @@ export async function freeDlmPort(): Promise<void> {
   if (!isNeeded || kernelLockspaces().length > 0) return;
   await setRetries();
   // The kernel gives up a closing connection after five attempts (RFC 9260 section 9.2).
-  const end = performance.now() + 6 * longest;
-  while (isTaken()) {
-    if (performance.now() > end) {
-      throw new PluginError(
-        'DlmPortBusy',
-        `SCTP port ${port}, which dlm needs, is in use on this host. Stop the program that uses it (/proc/net/sctp/assocs).`,
-      );
-    }
-    await sleep(500);
-  }
+  if (await waitUntil(() => !isTaken(), { timeout: 6 * longest, every: 500 })) return;
+  throw new PluginError(
+    'DlmPortBusy',
+    `SCTP port ${port}, which dlm needs, is in use on this host. Stop the program that uses it (/proc/net/sctp/assocs).`,
+  );
 }
 
 /** dlm loses messages if a connection is aborted while corosync still waits for its host. So it gets twice the longest gap. */

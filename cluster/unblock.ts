@@ -1,7 +1,8 @@
 /** Lets a cluster continue that waits for missing hosts. */
-import { setTimeout as sleep } from 'node:timers/promises';
+
 import { PluginError } from '../src/smapi/errors.ts';
 import { logOf } from '../src/systemd/logs.ts';
+import { waitUntil } from '../src/wait.ts';
 import { ask } from './ask.ts';
 import { askCorosync, type Corosync } from './corosync.ts';
 
@@ -43,11 +44,7 @@ export async function unblockCluster(): Promise<void> {
   // This comes second, because the first command counts all hosts. It is valid until hosts return.
   if (!twoNode && online * 2 <= members.length)
     await ask('corosync', 'corosync-quorumtool', ['-e', String(online)]);
-  const end = performance.now() + timeout;
-  while (performance.now() < end) {
-    if ((await askRunning()).quorate) return;
-    await sleep(200);
-  }
+  if (await waitUntil(async () => (await askRunning()).quorate, { timeout, every: 200 })) return;
   throw new PluginError(
     'StillBlocked',
     `Corosync keeps waiting for the other hosts; see ${logOf('corosync')}.`,

@@ -2,7 +2,7 @@
  * Monitors the free space of thin-provisioned arrays, and records it for other programs of this host. These pause disks before an array is
  * full. A full array would refuse writes of gfs2, and gfs2 would then withdraw on this host.
  */
-import { setTimeout as sleep } from 'node:timers/promises';
+
 import {
   type ArraySpace,
   forgetArraySpace,
@@ -12,6 +12,7 @@ import {
 } from '../../src/array-space.ts';
 import { log } from '../../src/posix/log.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
+import { rest } from '../../src/wait.ts';
 import type { LunPath } from '../reservations/index.ts';
 import { askSpace, findThresholdSet } from './ask.ts';
 import type { MountedLun, ScsiDisk } from './mounted-luns.ts';
@@ -83,7 +84,7 @@ export class ArraySpaceMonitor {
         if (message !== said) log('error', `The space of arrays cannot be followed: ${message}`);
         said = message;
       }
-      await sleep(pause, undefined, { signal }).catch(() => {});
+      await rest(pause, signal);
     }
     await Promise.all([...this.#paths.values()].map((path) => path.close()));
   }

@@ -8,11 +8,11 @@
 import { createHash } from 'node:crypto';
 import { existsSync, realpathSync } from 'node:fs';
 import { basename } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { readArraySpace } from '../../src/array-space.ts';
 import { run } from '../../src/commands/run.ts';
 import { privateUuid } from '../../src/private-map.ts';
 import { listFolder, readText } from '../../src/proc.ts';
+import { waitUntil } from '../../src/wait.ts';
 
 /** How the names of these devices begin. */
 const prefix = 'gfs2-sr-';
@@ -135,8 +135,7 @@ function tableOn(device: string): string {
 
 /** Waits for a link of udev. On a busy host it can come after dmsetup or multipath has ended. */
 async function awaitLink(path: string): Promise<void> {
-  const end = performance.now() + linkTimeout;
-  while (!existsSync(path) && performance.now() < end) await sleep(linkPause);
+  await waitUntil(() => existsSync(path), { timeout: linkTimeout, every: linkPause });
 }
 
 async function dmsetup(...words: readonly string[]): Promise<void> {

@@ -1,5 +1,5 @@
 /** The monitor's part in xapi's high availability (HA): docs/high-availability.md. */
-import { setTimeout as sleep } from 'node:timers/promises';
+import { rest } from '../../src/wait.ts';
 import { Election } from './election.ts';
 import { Lease } from './lease.ts';
 import { LostHosts } from './lost-hosts.ts';
@@ -82,7 +82,7 @@ export class HighAvailability {
       // Both fail while hosts join or leave. The next check repeats them.
       await this.#lost.check().catch(() => {});
       if (this.replica.needsExchange) await this.replica.exchange().catch(() => {});
-      await sleep(pause, undefined, { signal }).catch(() => {});
+      await rest(pause, signal);
     }
   }
 

@@ -4,7 +4,7 @@
  * A host renews its lease when it completes a heartbeat on the heartbeat SR's LUN, or hears a quorum of at least half of the hosts.
  * A fenced host can do neither.
  */
-import { setTimeout as sleep } from 'node:timers/promises';
+import { rest } from '../../src/wait.ts';
 import type { HaCluster, HaHost } from './ports.ts';
 import type { Replica } from './replica.ts';
 import { needsLease } from './state.ts';
@@ -60,7 +60,7 @@ export class Lease {
       ends = this.state === 'ended' && hadTime ? ends + 1 : 0;
       if (ends >= checksInARow)
         this.#host.reset(`It has lost the other hosts and the heartbeat SR for ${this.#timeout / 1000} s`);
-      await sleep(pause, undefined, { signal }).catch(() => {});
+      await rest(pause, signal);
     }
   }
 

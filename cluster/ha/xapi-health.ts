@@ -1,6 +1,7 @@
 /** Restarts a xapi that has died or hangs. If that does not help on the coordinator, another host gets its role. VMs keep running. */
-import { setTimeout as sleep } from 'node:timers/promises';
+
 import { log } from '../../src/posix/log.ts';
+import { rest } from '../../src/wait.ts';
 import type { HighAvailability } from './index.ts';
 
 export interface XapiService {
@@ -22,7 +23,7 @@ export async function followXapi(
   const isWatched = (): boolean => !signal.aborted && replica.own?.phase === 'armed' && replica.own.isStarted;
   let failures = 0;
   while (!signal.aborted) {
-    await sleep(xapi.interval, undefined, { signal }).catch(() => {});
+    await rest(xapi.interval, signal);
     try {
       failures = isWatched() && !(await xapi.isHealthy()) && isWatched() ? failures + 1 : 0;
       // The pauses between restarts double, so that a slow xapi can finish its start.

@@ -1,9 +1,9 @@
 /** Updates the cluster after changes of xapi's pool: new hosts join the cluster, and removed ones leave it. */
 import { readFileSync } from 'node:fs';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { isCoordinator } from '../../src/pool-role.ts';
 import { log } from '../../src/posix/log.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
+import { rest } from '../../src/wait.ts';
 import { withXenApi, type XenApi } from '../../src/xen-api.ts';
 import { askCorosync, type CorosyncMember } from '../corosync.ts';
 import { formCorosyncConf } from '../corosync-conf.ts';
@@ -35,7 +35,7 @@ export async function followPool(signal: AbortSignal): Promise<void> {
   let [said, failures] = ['', 0];
   let waitsSince: number | undefined;
   while (!signal.aborted) {
-    await sleep(failures < 2 ? pause : longPause, undefined, { signal }).catch(() => {});
+    await rest(failures < 2 ? pause : longPause, signal);
     if (signal.aborted || !isCoordinator()) continue;
     try {
       const leaving = await withXenApi(limit, bringInStep);

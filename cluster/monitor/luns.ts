@@ -2,6 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { log } from '../../src/posix/log.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
+import { rest } from '../../src/wait.ts';
 import type { GuardedLun } from '../guard/requests.ts';
 import type { KeyReading } from '../ha/ports.ts';
 import { preempt, readRegistrations } from '../reservations/index.ts';
@@ -81,7 +82,7 @@ export class Luns {
       this.#flights.start('locks', () => this.#endWithoutLocks());
       // corosync spins its token after each message. So the hosts send their probes together, by the time of day.
       const { beat } = this.#host.times;
-      await sleep(1.5 * beat - ((Date.now() + beat / 2) % beat), undefined, { signal }).catch(() => {});
+      await rest(1.5 * beat - ((Date.now() + beat / 2) % beat), signal);
     }
   }
 

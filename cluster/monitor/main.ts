@@ -8,6 +8,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { log } from '../../src/posix/log.ts';
 import { notifySystemd } from '../../src/systemd/notify.ts';
 import { isShuttingDown } from '../../src/systemd/shutdown.ts';
+import { rest } from '../../src/wait.ts';
 import { ArraySpaceMonitor } from '../array-space/monitor.ts';
 import { mountedLuns } from '../array-space/mounted-luns.ts';
 import { type AnswerTo, type Request, serveRequests } from '../guard/requests.ts';
@@ -92,7 +93,7 @@ async function main(): Promise<void> {
     // If the array can forget a fence, the others rely on the reset of a host that hangs.
     if (luns.some(({ forgets }) => forgets)) watchdog.loadDriver();
     watchdog.update(ha.lease.state, luns.length > 0);
-    await sleep(beat, undefined, { signal: ending.signal }).catch(() => {});
+    await rest(beat, ending.signal);
   }
   const isInUse = ha.replica.state !== undefined || monitor.luns.list.length > 0;
   if (isInUse && (await isShuttingDown().catch(() => false)))

@@ -1,6 +1,7 @@
 /** Follows this host's cluster: the hosts that are online, the member list, and requests of the other monitors. */
-import { setTimeout as sleep } from 'node:timers/promises';
+
 import { log } from '../../src/posix/log.ts';
+import { rest } from '../../src/wait.ts';
 import type { Group } from '../group/index.ts';
 import { HighAvailability } from '../ha/index.ts';
 import type { HaHost, HaTask } from '../ha/ports.ts';
@@ -94,7 +95,7 @@ export class Monitor {
       this.#contact.peers = undefined;
       this.#contact.ring.noteEnd();
       this.luns.referee.decide();
-      await sleep(rejoinPause, undefined, { signal }).catch(() => {});
+      await rest(rejoinPause, signal);
     }
   }
 
@@ -104,7 +105,7 @@ export class Monitor {
       this.#contact.facts?.quorate === false && this.luns.referee.decide().grantsQuorum;
     let lookedAt = performance.now();
     while (!signal.aborted) {
-      await sleep(this.#host.times.beat / 2, undefined, { signal }).catch(() => {});
+      await rest(this.#host.times.beat / 2, signal);
       try {
         // dlm may have learned of a clean leave after the last question.
         const isInDoubt = this.#contact.quorum.mayBeFenced || this.#contact.facts?.quorate === false;
@@ -139,11 +140,11 @@ export class Monitor {
   async followMembers(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       const change = this.#change.signal;
-      await sleep(membersInterval, undefined, { signal: AbortSignal.any([signal, change]) }).catch(() => {});
+      await rest(membersInterval, AbortSignal.any([signal, change]));
       if (change.aborted) {
         this.#change = new AbortController();
         // Other hosts often join or leave at the same time.
-        await sleep(changePause, undefined, { signal }).catch(() => {});
+        await rest(changePause, signal);
       }
       // A question to corosync takes three processes, so it needs a reason.
       const hasNews = change.aborted || !this.#isInStep();

@@ -2,8 +2,9 @@
  * Decides after all hosts have lost each other at the same time. dlm then does not know which locks are still valid, and waits. One host
  * continues, and the others are reset.
  */
-import { setTimeout as sleep } from 'node:timers/promises';
+
 import { log } from '../../src/posix/log.ts';
+import { rest } from '../../src/wait.ts';
 import type { QuorumView } from '../witness/quorum-view.ts';
 
 /** A request to all hosts. */
@@ -46,7 +47,7 @@ export class Stalemate {
     let looksLeft = looksAfterDoubt;
     let undecided = 0;
     while (!signal.aborted) {
-      await sleep(pause, undefined, { signal }).catch(() => {});
+      await rest(pause, signal);
       if (this.#quorum.wasInDoubtSince(lookedAt)) looksLeft = looksAfterDoubt;
       lookedAt = performance.now();
       if (looksLeft === 0 || this.#quorum.isCutOff) continue;

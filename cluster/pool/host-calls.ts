@@ -106,3 +106,9 @@ function reasonOf(error: unknown): string {
   if (code === 'GFS2_SR') return parameters.join(' ');
   return error.message;
 }
+
+/** Finds a host for {@link callHost} by its uuid. */
+export async function findHost(xapi: XenApi, uuid: string): Promise<Pick<PoolHost, 'ref' | 'label'>> {
+  const ref = await xapi.call<string>('host.get_by_uuid', uuid);
+  return { ref, label: await xapi.call<string>('host.get_name_label', ref) };
+}

@@ -4,9 +4,9 @@
  */
 import { rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { hostPaths } from '../../src/host-paths.ts';
 import { linkTarget, listFolder, listProcesses, openFiles, readText } from '../../src/proc.ts';
+import { waitUntil } from '../../src/wait.ts';
 import { processPaths } from './paths.ts';
 
 /** The descriptor that a disk's process usually has for its `alive` file. */
@@ -92,13 +92,8 @@ export async function killProcess(key: string, pid: number): Promise<void> {
  * ended, because its files are closed.
  */
 export async function waitForExit(key: string, pid: number, timeout: number): Promise<boolean> {
-  const end = performance.now() + timeout;
   const hasLocks = (): boolean => isProcessOf(key, pid) || (!hasReleasedLocks(key) && isExiting(pid));
-  for (let wait = 1; hasLocks(); wait = Math.min(wait * 1.3, 20)) {
-    if (performance.now() >= end) return false;
-    await sleep(wait);
-  }
-  return true;
+  return await waitUntil(() => !hasLocks(), { timeout, every: 20, atFirst: 1 });
 }
 
 /** Removes the files of a disk's process after it has ended. */

@@ -11,6 +11,7 @@ import { basename } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { waitsFor } from '../../src/call/deadline.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
+import { waitUntil } from '../../src/wait.ts';
 import { describeHolders } from '../block-device/holders.ts';
 import { mapAbove } from '../map/map.ts';
 import { freeLoop, loopPath, openLoop } from './control.ts';
@@ -183,18 +184,15 @@ export async function findBinding(identity: LoopIdentity): Promise<LoopBinding |
  */
 export async function unbindLoop(number: number, identity: LoopIdentity, timeout: number): Promise<void> {
   waitsFor(`the kernel to release ${loopPath(number)}`);
-  const end = performance.now() + timeout;
-  for (let wait = 1; ; wait = Math.min(wait * 1.5, 50)) {
+  const isReleased = async (): Promise<boolean> => {
     clearIfOurs(number, identity);
-    if ((await bindingOf(number, identity)) === undefined) return;
-    if (performance.now() >= end) {
-      throw new PluginError(
-        'DeviceInUse',
-        `${loopPath(number)} of the image ${identity.path} is still in use by ${describeHolders(mapAbove(`loop${number}`)?.node ?? `loop${number}`)}. Stop that use, and repeat the call.`,
-      );
-    }
-    await sleep(wait);
-  }
+    return (await bindingOf(number, identity)) === undefined;
+  };
+  if (await waitUntil(isReleased, { timeout, every: 50, atFirst: 1 })) return;
+  throw new PluginError(
+    'DeviceInUse',
+    `${loopPath(number)} of the image ${identity.path} is still in use by ${describeHolders(mapAbove(`loop${number}`)?.node ?? `loop${number}`)}. Stop that use, and repeat the call.`,
+  );
 }
 
 /**

@@ -1,10 +1,10 @@
 /** Block devices of the kernel's NBD client (nbd.ko), which dom0's other block drivers and Xen's blkback use. */
 import { closeSync, existsSync, openSync, realpathSync } from 'node:fs';
 import { release } from 'node:os';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { waitsFor } from '../../src/call/deadline.ts';
 import { programName, readLines } from '../../src/proc.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
+import { waitUntil } from '../../src/wait.ts';
 import { findHolders } from '../block-device/holders.ts';
 import type { LowerDevice } from '../map/map.ts';
 import { deviceSize, disconnect, dropScheduler, nbdKernel, setDisconnectOnClose, sizeOf } from './kernel.ts';
@@ -184,18 +184,13 @@ export function keepConnected(device: NbdDevice): void {
 
 /** For a device that an earlier version connected by an nbd-client without netlink. */
 async function dropWithoutHolders(device: NbdDevice, timeout: number): Promise<boolean> {
-  const end = performance.now() + timeout;
-  for (; findHolders(`nbd${device.number}`).length > 0; await sleep(20)) {
-    if (performance.now() >= end) return false;
-  }
-  return await dropNbd(device);
+  const isClosed = await waitUntil(() => findHolders(`nbd${device.number}`).length === 0, {
+    timeout,
+    every: 20,
+  });
+  return isClosed && (await dropNbd(device));
 }
 
 async function untilDisconnected(device: NbdDevice, timeout: number): Promise<boolean> {
-  const end = performance.now() + timeout;
-  for (let wait = 1; isConnected(device); wait = Math.min(wait * 1.5, 20)) {
-    if (performance.now() >= end) return false;
-    await sleep(wait);
-  }
-  return true;
+  return await waitUntil(() => !isConnected(device), { timeout, every: 20, atFirst: 1 });
 }

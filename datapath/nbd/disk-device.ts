@@ -1,10 +1,10 @@
 /** The block device of a disk that a process serves, as the disk's record describes it. */
 import { basename } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { faultPoint } from '../../src/fault-point.ts';
 import { log } from '../../src/posix/log.ts';
 import { readText } from '../../src/proc.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
+import { waitUntil } from '../../src/wait.ts';
 import { describeHolders } from '../block-device/holders.ts';
 import { pointDeviceLink, removeDeviceLink } from '../disks/device-link.ts';
 import { flushFile } from '../disks/flush.ts';
@@ -174,15 +174,10 @@ async function dropWhenClosed(device: DiskDevice, timeout: number): Promise<void
 }
 
 async function dropUnusedMap(map: string, device: DiskDevice, timeout: number): Promise<boolean> {
-  const end = performance.now() + timeout;
-  for (let wait = 5; findMap(device) !== undefined; wait = Math.min(wait * 2, 250)) {
-    if (await removeUnusedMap(map)) break;
-    // The users of a map without a connection have lost their disk already.
-    if (!isDeviceConnected(device)) break;
-    if (performance.now() >= end) return false;
-    await sleep(wait);
-  }
-  return true;
+  // The users of a map without a connection have lost their disk already.
+  const isDropped = async (): Promise<boolean> =>
+    findMap(device) === undefined || (await removeUnusedMap(map)) || !isDeviceConnected(device);
+  return await waitUntil(isDropped, { timeout, every: 250, atFirst: 5 });
 }
 
 /** Disconnects a device and its map, even if they are in use. Returns whether all NBD devices of the disk are free. */

@@ -1,5 +1,5 @@
-import { setTimeout as sleep } from 'node:timers/promises';
 import { PluginError } from '../../src/smapi/errors.ts';
+import { waitUntil } from '../../src/wait.ts';
 import { hasWaitingWrites } from './library.ts';
 
 /**
@@ -16,9 +16,11 @@ const pause = 20;
  * @throws PluginError `DeviceInUse`.
  */
 export async function requireWritten(pid: number, path: string): Promise<void> {
-  for (const end = performance.now() + completionTimeout; hasWaitingWrites(pid); await sleep(pause)) {
-    if (performance.now() >= end) throw stillWaiting(pid, path);
-  }
+  const isWritten = await waitUntil(() => !hasWaitingWrites(pid), {
+    timeout: completionTimeout,
+    every: pause,
+  });
+  if (!isWritten) throw stillWaiting(pid, path);
 }
 
 /** The error if a disk cannot be released because its last writes wait for space. */

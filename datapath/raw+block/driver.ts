@@ -1,10 +1,10 @@
 import { closeSync, constants, openSync, realpathSync, statSync } from 'node:fs';
 import { basename } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { waitsFor } from '../../src/call/deadline.ts';
 import { faultPoint } from '../../src/fault-point.ts';
 import { linkTarget, readText } from '../../src/proc.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
+import { waitUntil } from '../../src/wait.ts';
 import { describeHolders, findHolders } from '../block-device/holders.ts';
 import { type ActivationRecord, type ActivationState, listRecords } from '../disks/activation-state.ts';
 import { deviceImplementations, pointDeviceLink, removeDeviceLink } from '../disks/device-link.ts';
@@ -72,13 +72,11 @@ async function untilClosed(
   { node, name }: Pick<BlockDevice, 'node' | 'name'>,
   timeout: number,
 ): Promise<void> {
-  for (const end = performance.now() + timeout; findHolders(name).length > 0; await sleep(20)) {
-    if (performance.now() < end) continue;
-    throw new PluginError(
-      'DeviceInUse',
-      `${node} is still in use by ${describeHolders(name)}. Stop that use, and repeat the call.`,
-    );
-  }
+  if (await waitUntil(() => findHolders(name).length === 0, { timeout, every: 20 })) return;
+  throw new PluginError(
+    'DeviceInUse',
+    `${node} is still in use by ${describeHolders(name)}. Stop that use, and repeat the call.`,
+  );
 }
 
 async function start(activation: Activation, state: ActivationState<BlockRecord>): Promise<void> {

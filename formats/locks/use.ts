@@ -6,9 +6,9 @@
  */
 import { closeSync, constants, openSync } from 'node:fs';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { hostUuid } from '../../src/host-uuid.ts';
 import { isShareable, tryLock } from '../../src/locks/flock.ts';
+import { waitUntil } from '../../src/wait.ts';
 import { listNames } from './folder.ts';
 import { isLocked, readText, tryLockFile } from './lock-file.ts';
 import { isRequested, releaseAndRemove, requestLock } from './lock-requests.ts';
@@ -78,12 +78,13 @@ export function isUsed(image: SrImage): boolean {
 }
 
 async function tryFor<T>(timeout: number, attempt: () => Promise<T | undefined>): Promise<T | undefined> {
-  const end = performance.now() + timeout;
-  for (let wait = 2; ; wait = Math.min(wait * 2, 100)) {
-    const taken = await attempt();
-    if (taken !== undefined || performance.now() >= end) return taken;
-    await sleep(wait * (0.5 + Math.random()));
-  }
+  let taken: T | undefined;
+  const take = async (): Promise<boolean> => {
+    taken = await attempt();
+    return taken !== undefined;
+  };
+  await waitUntil(take, { timeout, every: 100, atFirst: 2, isContended: true });
+  return taken;
 }
 
 function lockDisk(image: SrImage): ImageUse | undefined {

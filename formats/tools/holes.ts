@@ -3,9 +3,9 @@
  * running disks may read the image meanwhile, and a crash harms nothing.
  */
 import { closeSync, fstatSync, read } from 'node:fs';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { posix } from '../../src/posix/index.ts';
+import { rest } from '../../src/wait.ts';
 import type { FormatDriver, MergeOptions } from '../driver/index.ts';
 import { openDirect } from './direct-read.ts';
 
@@ -78,7 +78,7 @@ export class SparseFile implements Disposable {
         inHole++;
         onProgress(++done / total);
         const early = rate === undefined ? 0 : began + ((done * unit) / rate) * 1000 - performance.now();
-        if (early > 0) await sleep(early, undefined, { signal }).catch(() => {});
+        if (early > 0) await rest(early, signal);
       }
       if (isHole && inHole < longestHole) continue;
       const end = isHole ? index + 1 : index;

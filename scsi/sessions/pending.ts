@@ -1,6 +1,6 @@
 /** Finds logins that are still pending in iscsid. Their call may have died or given up. */
 import { readdirSync, readFileSync } from 'node:fs';
-import { setTimeout as sleep } from 'node:timers/promises';
+import { waitUntil } from '../../src/wait.ts';
 
 /**
  * Waits until no login to some targets is pending. An iscsiadm process waits for the end of each login, even
@@ -9,8 +9,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
  * @param timeout milliseconds.
  */
 export async function waitForLogins(iqns: readonly string[], timeout: number): Promise<void> {
-  const end = performance.now() + timeout;
-  while (performance.now() < end && isLoggingIn(iqns)) await sleep(200);
+  await waitUntil(() => !isLoggingIn(iqns), { timeout, every: 200 });
 }
 
 /** Whether a process of this host is logging in to any of some targets. */

@@ -6,11 +6,11 @@
  */
 import { closeSync, constants, existsSync, mkdirSync, openSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { hostPaths } from '../../src/host-paths.ts';
 import { posix } from '../../src/posix/index.ts';
 import { log } from '../../src/posix/log.ts';
 import { listProcesses, readText } from '../../src/proc.ts';
+import { waitUntil } from '../../src/wait.ts';
 
 /** Milliseconds to wait for sm. Its plug takes about ten seconds, but minutes if a portal is dead. */
 const timeout = 30_000;
@@ -23,13 +23,8 @@ export async function withSmPaused<Result>(body: () => Promise<Result>): Promise
   mkdirSync(dirname(file), { recursive: true });
   const fd = openSync(file, constants.O_RDONLY | constants.O_CREAT, 0o644);
   try {
-    const end = performance.now() + timeout;
-    while (!tryPause(fd)) {
-      if (performance.now() > end) {
-        log('warning', `sm has been busy with iSCSI for ${timeout / 1000} s; this call continues beside it.`);
-        break;
-      }
-      await sleep(200);
+    if (!(await waitUntil(() => tryPause(fd), { timeout, every: 200 }))) {
+      log('warning', `sm has been busy with iSCSI for ${timeout / 1000} s; this call continues beside it.`);
     }
     return await body();
   } finally {

@@ -1,8 +1,8 @@
 import { statfsSync } from 'node:fs';
 import { constants } from 'node:os';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { posix } from '../posix/index.ts';
 import { PluginError } from '../smapi/errors.ts';
+import { waitUntil } from '../wait.ts';
 import { localLocks } from './holder.ts';
 
 const LOCK_SH = 1;
@@ -78,16 +78,11 @@ export function isShareable(fd: number): boolean {
  * @throws PluginError `LockTimeout` after the timeout.
  */
 export async function lock(fd: number, mode: LockMode, timeout: number, what: string): Promise<void> {
-  const end = performance.now() + timeout;
-  for (let wait = 1; !tryLock(fd, mode); wait = Math.min(wait * 1.5, 20)) {
-    if (performance.now() >= end) {
-      throw new PluginError(
-        'LockTimeout',
-        `${await describeHolder(fd)} has held ${what} for ${timeout} ms. Check if it is busy or waits for a fence, and try again.`,
-      );
-    }
-    await sleep(wait * (0.5 + Math.random()));
-  }
+  if (await waitUntil(() => tryLock(fd, mode), { timeout, every: 20, atFirst: 1, isContended: true })) return;
+  throw new PluginError(
+    'LockTimeout',
+    `${await describeHolder(fd)} has held ${what} for ${timeout} ms. Check if it is busy or waits for a fence, and try again.`,
+  );
 }
 
 async function describeHolder(fd: number): Promise<string> {

@@ -3,13 +3,14 @@
  * any SR is attached. It is separate from the monitor that guards the LUNs, because a failure of the monitor
  * resets the host.
  */
-import { setTimeout as sleep } from 'node:timers/promises';
+
 import { removeFile, writeFileAtomically } from '../../src/atomic-file.ts';
 import { hostPaths } from '../../src/host-paths.ts';
 import { findIntruder, makeHostFolder } from '../../src/own-folder.ts';
 import { posix } from '../../src/posix/index.ts';
 import { log, logFor } from '../../src/posix/log.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
+import { rest } from '../../src/wait.ts';
 import { findAttached, listAttached } from '../attached/attached.ts';
 import { collectMetrics, type Metrics } from './collect.ts';
 import { toDataSources } from './data-sources.ts';
@@ -50,7 +51,7 @@ async function follow(ending: AbortSignal): Promise<void> {
     publish(now, before);
     void usage.follow(now);
     before = now;
-    await sleep(interval, undefined, { signal: ending }).catch(() => {});
+    await rest(interval, ending);
   }
 }
 

@@ -2,10 +2,11 @@
  * Protects the headroom of running disks. Disks are paused if an SR has less free space than this, so copies must not
  * use it. They also leave the space that paused disks need to resume.
  */
-import { setTimeout as sleep } from 'node:timers/promises';
+
 import { freeSpaceReader, pauseThresholds, untilNextCheck } from '../../datapath/running/index.ts';
 import { formatSize } from '../../src/size.ts';
 import { NumberedError } from '../../src/smapi/errors.ts';
+import { rest } from '../../src/wait.ts';
 import type { CatalogReader } from '../catalog/locked.ts';
 import { countReserved } from './reservations.ts';
 
@@ -87,7 +88,7 @@ async function watchHeadroom(folder: string, ended: AbortSignal, full: AbortCont
       }
     }
     const wait = space === undefined ? 1_000 : untilNextCheck(space);
-    await sleep(wait, undefined, { signal: ended }).catch(() => {});
+    await rest(wait, ended);
   }
 }
 

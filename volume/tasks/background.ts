@@ -1,4 +1,4 @@
-import { setTimeout as sleep } from 'node:timers/promises';
+import { waitUntil } from '../../src/wait.ts';
 import { findTask, isPending, listTasks, requestCancel } from './record.ts';
 
 /** The names of background tasks for an SR. The SR is in use while one runs. */
@@ -13,14 +13,13 @@ const timeout = 15_000;
  * @returns whether there were any.
  */
 export async function stopBackgroundTasks(sr: string): Promise<boolean> {
-  const end = performance.now() + timeout;
   const isRunning = (id: string): boolean => {
     const found = findTask(id);
     return found !== undefined && found.sr === sr && isBackground(found.what) && isPending(found.task);
   };
   const running = listTasks().filter(isRunning);
   for (const id of running) requestCancel(id);
-  while (running.some(isRunning) && performance.now() < end) await sleep(50);
+  await waitUntil(() => !running.some(isRunning), { timeout, every: 50 });
   return running.length > 0;
 }
 

@@ -2,7 +2,7 @@
  * Grows a disk that runs on another host. xapi follows `Activated_on_another_host` only for snapshots (storage_mux.ml
  * of xen-api). So this host calls the other one through xapi's plugin `gfs2-sr-host`, and holds no lock meanwhile.
  */
-import { callHost, type HostCalls } from '../../cluster/pool/host-calls.ts';
+import { callHost, findHost, type HostCalls } from '../../cluster/pool/host-calls.ts';
 import { waitsFor } from '../../src/call/deadline.ts';
 import { isSmapiError, PluginError, SmapiError } from '../../src/smapi/errors.ts';
 import { messageOf } from '../../src/text/error-message.ts';
@@ -46,15 +46,14 @@ async function ask(
   host: string,
   request: Readonly<Record<string, string>>,
 ): Promise<HostCalls['grow']> {
-  const ref = await xapi.call<string>('host.get_by_uuid', host);
-  const label = await xapi.call<string>('host.get_name_label', ref);
+  const found = await findHost(xapi, host);
   try {
-    return await callHost(xapi, { ref, label }, 'grow', request);
+    return await callHost(xapi, found, 'grow', request);
   } catch (error) {
     const { cause } = error as Error;
     if (!(cause instanceof XenApiError && cause.code === 'XENAPI_PLUGIN_FAILURE')) throw error;
     // The program has died there. Requests of the guest may wait until the next call resumes them.
-    return await callHost(xapi, { ref, label }, 'grow', request);
+    return await callHost(xapi, found, 'grow', request);
   }
 }
 

@@ -1,5 +1,5 @@
 /** The limits of a volume's disk. The catalog has them, and the URI brings them to each host that starts the disk. */
-import { callHost, type HostCalls } from '../../cluster/pool/host-calls.ts';
+import { callHost, findHost, type HostCalls } from '../../cluster/pool/host-calls.ts';
 import {
   applyLimits,
   type DiskLimits,
@@ -88,9 +88,7 @@ async function applyHere(sr: AttachedSr, key: string): Promise<string | undefine
 async function applyOnHost(host: string, sr: AttachedSr, key: string): Promise<void> {
   try {
     await withXenApi(hostTimeout, async (xapi) => {
-      const ref = await xapi.call<string>('host.get_by_uuid', host);
-      const label = await xapi.call<string>('host.get_name_label', ref);
-      await callHost(xapi, { ref, label }, 'limit', { sr: sr.uuid, key });
+      await callHost(xapi, await findHost(xapi, host), 'limit', { sr: sr.uuid, key });
     });
   } catch (error) {
     throw new PluginError(

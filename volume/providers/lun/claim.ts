@@ -6,6 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { hostUuid } from '../../../src/host-uuid.ts';
 import { log } from '../../../src/posix/log.ts';
 import { PluginError } from '../../../src/smapi/errors.ts';
+import { rest } from '../../../src/wait.ts';
 import { superblockLength } from '../../layout/gfs2-superblock.ts';
 import {
   decodeLabel,
@@ -95,7 +96,7 @@ export async function claimLun(lun: SeenLun, label: Omit<Label, 'state' | 'claim
   const stopping = new AbortController();
   const renewing = (async () => {
     while (!stopping.signal.aborted) {
-      await sleep(renewalInterval, undefined, { signal: stopping.signal }).catch(() => {});
+      await rest(renewalInterval, stopping.signal);
       if (stopping.signal.aborted) return;
       await renew().catch((error: unknown) =>
         log('warning', `the claim on the LUN ${lun.scsiId} was not renewed: ${(error as Error).message}`),

@@ -8,6 +8,7 @@ import { makeHostFolder } from '../../../src/own-folder.ts';
 import { posix } from '../../../src/posix/index.ts';
 import { log } from '../../../src/posix/log.ts';
 import { PluginError } from '../../../src/smapi/errors.ts';
+import { waitUntil } from '../../../src/wait.ts';
 import { commonFormat, isKnownFormat } from '../../layout/gfs2-format.ts';
 import {
   decodeSuperblock,
@@ -54,10 +55,8 @@ export async function mountSr(device: string, uuid: string, lockTable: string): 
   const { prepareLockspace } = await loadCluster();
   await prepareLockspace();
   const end = performance.now() + mountTimeout;
-  while (mounterOf(path) !== undefined) {
-    if (performance.now() > end) throw await waiting(uuid, lockTable, mounterOf(path));
-    await sleep(500);
-  }
+  const isFree = await waitUntil(() => mounterOf(path) === undefined, { timeout: mountTimeout, every: 500 });
+  if (!isFree) throw await waiting(uuid, lockTable, mounterOf(path));
   if (findMount(path)?.type === 'gfs2') return path;
   const { run } = await loadCommands();
   try {
