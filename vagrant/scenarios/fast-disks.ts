@@ -176,7 +176,7 @@ async function expectInKernel(written: Written): Promise<string> {
   assert.match(await below(written), /^loop\d+$/);
   const script = [
     'blkdiscard -o $((60 << 20)) -l $((4 << 20)) "$1" 2>/dev/null && echo "a discard has passed"',
-    'ls /run/gfs2-iscsi-sr/disk 2>/dev/null',
+    'ls /run/gfs2-iscsi-sr/disk 2>/dev/null || true',
     'stat -c "%b %s" "$2"/images/*',
   ].join('; ');
   const found = await host.sh(script, [disk.device, host.mountPoint(sr.uuid)]);
