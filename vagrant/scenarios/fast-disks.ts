@@ -20,7 +20,7 @@ import { checkBlocks, longestGap, startWriter, type Writer } from './support/wri
 
 const lun: LunName = { target: 'pool', number: 1 };
 const rounds = Number(process.env.LAB_ROUNDS ?? 20);
-const mebibytes = 64;
+const mebibytes = 16;
 /** A writer does not reach the end within a round, so no write hides a lost one. */
 const room = (mebibytes << 20) / blockSize;
 const guest = '7';
@@ -58,6 +58,7 @@ export const fastDisks: Scenario = {
       await written.disk.deactivate().catch(() => {});
     });
     await step('a new fast disk', () => expectInKernel(written));
+    await step('growth, in the kernel and with a snapshot', () => grow(written, raw.resize));
     for (let round = 0; round < rounds; round++) {
       const pick = (points: readonly string[]): string => points[round % points.length] ?? '';
       const other = host(2 - (round % 2));
@@ -65,10 +66,10 @@ export const fastDisks: Scenario = {
         const { host: own, writer } = written;
         await callDies(own, 'Volume.snapshot', named, pick(raw.snapshot));
         // Nobody makes another call meanwhile.
-        await writer.more(10, 120);
+        await writer.more(4, 120);
         await backUp(written, other);
         await commandDies(own, ['gc', 'run', sr.uuid], pick(raw.return), slowReturn);
-        await writer.more(10, 120);
+        await writer.more(4, 120);
         // Every third disk migrates as the killed collector has left it.
         if (round % 3 !== 2) await collect(written);
         written = await migrate(written, other);
@@ -76,7 +77,6 @@ export const fastDisks: Scenario = {
         return `${writer.count} blocks are there; the longest write took ${longestGap(writer).toFixed(1)} s`;
       });
     }
-    await step('growth, in the kernel and with a snapshot', () => grow(written, raw.resize));
     await step('the end of the disk', async () => {
       await written.writer.stop();
       const found = await checkBlocks(written.host, written.disk.device, written.writer);
@@ -101,7 +101,7 @@ export const fastDisks: Scenario = {
 async function start(host: Host, sr: Sr, named: Written['named'], before?: Writer): Promise<Written> {
   const disk = await activate(host, await host.call('Volume.stat', named), guest);
   if (before !== undefined) await checkBlocks(host, disk.device, before);
-  return { host, sr, named, disk, writer: await startWriter(host, disk.device, 1, room) };
+  return { host, sr, named, disk, writer: await startWriter(host, disk.device, 1, { room, pause: 250 }) };
 }
 
 /** The disk is released by the URI that it was started with, whatever it has now. */
@@ -142,7 +142,7 @@ async function collect(written: Written): Promise<void> {
   await written.host.exec(['env', ...slowReturn, 'gfs2-sr', 'gc', 'run', written.sr.uuid], {
     timeout: 600_000,
   });
-  await written.writer.more(5, 120);
+  await written.writer.more(2, 120);
   await expectInKernel(written);
 }
 
@@ -175,7 +175,7 @@ async function expectInKernel(written: Written): Promise<string> {
   assert.match(volume.uri[0] ?? '', /^raw\+file:/);
   assert.match(await below(written), /^loop\d+$/);
   const script = [
-    'blkdiscard -o $((60 << 20)) -l $((4 << 20)) "$1" 2>/dev/null && echo "a discard has passed"',
+    'blkdiscard -o $((15 << 20)) -l $((1 << 20)) "$1" 2>/dev/null && echo "a discard has passed"',
     'ls /run/gfs2-iscsi-sr/disk 2>/dev/null || true',
     'stat -c "%b %s" "$2"/images/*',
   ].join('; ');

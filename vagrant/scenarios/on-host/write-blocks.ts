@@ -1,5 +1,5 @@
 /**
- * `write-blocks.ts DEVICE STAMP ROOM TOGETHER STOP`: writes numbered blocks to a device, so many with each flush, and says
+ * `write-blocks.ts DEVICE STAMP ROOM TOGETHER STOP PAUSE`: writes numbered blocks to a device, so many with each flush, and says
  * `COUNT MILLISECONDS` once that many are on the medium, until the file STOP is there.
  *
  * Block N is at place N modulo ROOM, a multiple of TOGETHER. The milliseconds are those since the flush before.
@@ -8,7 +8,7 @@ import { closeSync, existsSync, fdatasyncSync, openSync, writeSync } from 'node:
 import { setTimeout as sleep } from 'node:timers/promises';
 import { blockSize, formBlock } from './blocks.ts';
 
-const [device = '', stamp = '', room = '', together = '', stop = ''] = process.argv.slice(2);
+const [device = '', stamp = '', room = '', together = '', stop = '', pause = ''] = process.argv.slice(2);
 const fd = openSync(device, 'r+');
 let last = performance.now();
 let count = 0;
@@ -21,6 +21,6 @@ while (!existsSync(stop)) {
   process.stdout.write(`${count} ${Math.round(now - last)}\n`);
   last = now;
   // Others on the same emulated processors want to work too.
-  await sleep(20);
+  await sleep(Number(pause));
 }
 closeSync(fd);

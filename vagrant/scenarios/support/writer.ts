@@ -35,13 +35,13 @@ export interface Writer {
 /**
  * Starts to write to a device. Its host may lose its power meanwhile: what it said by then counts.
  *
- * @param together how many blocks are flushed at once; `room` is a multiple of it.
+ * @param together how many blocks are flushed at once; `room` is a multiple of it. `pause` milliseconds follow each flush.
  */
 export async function startWriter(
   host: Host,
   device: string,
   together = 1,
-  room = usualRoom,
+  { room = usualRoom, pause = 20 } = {},
 ): Promise<Writer> {
   const stamp = `${host.name}-${crypto.randomUUID()}`;
   const stopFile = `/run/lab-stop-${stamp}`;
@@ -50,14 +50,24 @@ export async function startWriter(
   let ended: { readonly failure?: unknown } | undefined;
   let count = 0;
   const running = host
-    .exec(programCommand('write-blocks', [device, stamp, String(room), String(together), stopFile]), {
-      timeout: maxRunTime,
-      onLine(line) {
-        const [blocks = 0, milliseconds] = line.split(' ').map(Number);
-        count = blocks;
-        acknowledgements.push({ time: Date.now(), milliseconds: milliseconds ?? 0 });
+    .exec(
+      programCommand('write-blocks', [
+        device,
+        stamp,
+        String(room),
+        String(together),
+        stopFile,
+        String(pause),
+      ]),
+      {
+        timeout: maxRunTime,
+        onLine(line) {
+          const [blocks = 0, milliseconds] = line.split(' ').map(Number);
+          count = blocks;
+          acknowledgements.push({ time: Date.now(), milliseconds: milliseconds ?? 0 });
+        },
       },
-    })
+    )
     .then(
       () => {
         ended = {};
