@@ -44,3 +44,6 @@ export function childFormat(parent: ImageFormat): ImageFormat {
 
 /** The format of images that several hosts can write at once. */
 export const sharableFormat = imageFormats.find((format) => drivers[format].isSharable) as ImageFormat;
+
+/** The formats of fast and of thin disks. */
+export const [fastFormat, thinFormat] = ['raw', 'qcow2'] as const satisfies readonly ImageFormat[];

@@ -1,5 +1,5 @@
 import { isUuid } from '../../src/uuid.ts';
-import { type Converted, convertVolume, diskTypes } from '../../volume/volumes/convert.ts';
+import { type Converted, convertVolume, diskTypes } from '../../volume/filled/convert.ts';
 import { UsageError } from '../command/index.ts';
 import { readOptions } from '../command/options.ts';
 import { runShownTask, stoppedBySignals } from '../sr/background.ts';

@@ -156,7 +156,7 @@ export interface DiskDriver<R extends ActivationRecord, Server> {
    * @returns the new record.
    */
   addDevice?(disk: Disk, record: R, state: ActivationState<R>): Promise<R>;
-  /** Completes a change of the disk's server whose call has died. The record may then belong to another driver. */
+  /** Completes the switch of a disk's server if a call died during it. The record may then belong to another driver. */
   settle?(disk: Disk, record: R, state: ActivationState<R>): Promise<void>;
   /** Operations on an active disk that is written. First completes the work of calls that died. */
   control?(disk: Disk, server: Server, record: R, state: ActivationState<R>): Promise<RunningDisk>;

@@ -6,8 +6,9 @@
  *   qmp       the control socket of the process
  *   log       the output of the process
  *   growing   exists while a call grows the disk, which is not served for a moment then
- *   switching exists while a call moves the disk's map from or to a loop device
  *   may-fail  exists in that moment, after all writes of the disk's users: writes without space then fail at once
+ *   switching exists while a call moves the disk's map from or to a loop device
+ *   no-trims  exists if the disk builds on a preallocated image: its merges would write trimmed space, and its backups would read it
  *   paused    exists while the disk is paused, because its storage is full
  *   hang-up   a pipe: opening it makes the process end the connections of its clients, and rename it to hung-up
  *   limits    requests and bytes a second, 0 for no limit
@@ -27,6 +28,7 @@ export interface ProcessPaths {
   readonly growing: string;
   readonly switching: string;
   readonly mayFail: string;
+  readonly noTrims: string;
   readonly paused: string;
   readonly hangUp: string;
   readonly hungUp: string;
@@ -48,6 +50,7 @@ export function processPaths(key: string): ProcessPaths {
     growing: join(folder, 'growing'),
     switching: join(folder, 'switching'),
     mayFail: join(folder, 'may-fail'),
+    noTrims: join(folder, 'no-trims'),
     paused: join(folder, 'paused'),
     hangUp: join(folder, 'hang-up'),
     hungUp: join(folder, 'hung-up'),

@@ -8,7 +8,6 @@ import { writeLimits } from '../disks/limits.ts';
 import { processPaths } from '../disks/paths.ts';
 import { findProcess, killProcess, removeProcessFiles } from '../disks/process.ts';
 import type { PreparedImage } from '../disks/running-disk.ts';
-import { ensureFreeSpaceWatcher, notifyWatcher } from '../free-space/ensure-watcher.ts';
 import { lockChain } from '../images/chain.ts';
 import type { FoundMap } from '../map/map.ts';
 import { asLower, connectNbd, dropNbd, hasNbdDevices } from '../nbd/device.ts';
@@ -36,7 +35,6 @@ export async function prepareOverlay(
       `The running disk of the image ${record.path} needs an NBD device for a snapshot. Load the module nbd.`,
     );
   }
-  await ensureFreeSpaceWatcher();
   const note = (idle: IdleProcess): void => state.write({ ...record, idle });
   const abandon = (): Promise<void> => endIdleProcess(key, state);
   try {
@@ -76,7 +74,6 @@ async function switchTo(
 ): Promise<void> {
   writeFileSync(processPaths(key).switching, '', { mode: 0o600 });
   handOver(next);
-  notifyWatcher(key);
   faultPoint('kernel.handed-over');
   await completeSwitch(key, next, { handOver, write: handOver });
 }

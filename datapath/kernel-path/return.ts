@@ -1,4 +1,4 @@
-/** Lets the kernel serve a disk again whose overlay is its last qcow2 image. */
+/** Moves a disk from its process back to a loop device. The disk has only its overlay and its raw image. */
 import { closeSync, constants, openSync, writeFileSync } from 'node:fs';
 import { faultPoint } from '../../src/fault-point.ts';
 import { lock } from '../../src/locks/flock.ts';
@@ -7,7 +7,6 @@ import type { ActivationState } from '../disks/activation-state.ts';
 import { isGuest } from '../disks/domains.ts';
 import { hideDevice } from '../disks/hidden-devices.ts';
 import { processPaths } from '../disks/paths.ts';
-import { ensureFreeSpaceWatcher } from '../free-space/ensure-watcher.ts';
 import { lockTimeout } from '../images/image.ts';
 import { bindLoop, loopIdentity } from '../loop/binding.ts';
 import { loadLoopModule } from '../loop/control.ts';
@@ -39,7 +38,6 @@ export async function returnToKernel(
   const record = state.read();
   if (record?.nbd?.map === undefined) throw new RangeError(`The disk of ${path} has no map.`);
   await loadLoopModule();
-  await ensureFreeSpaceWatcher();
   const inode = inodeOf(path);
   try {
     await bindParent(key, parent, (loop) =>

@@ -133,13 +133,13 @@ export function isParentNode(name: string): boolean {
 }
 
 /** The options of the front of a disk. */
-export function frontOptions(readOnly: boolean, image = diskNode): BlockNode {
+export function frontOptions(readOnly: boolean, ignoresTrims: boolean, image = diskNode): BlockNode {
   return {
     driver: 'throttle',
     'throttle-group': frontObject.id,
     'node-name': frontNode,
     file: image,
-    discard: 'unmap',
+    discard: ignoresTrims ? 'ignore' : 'unmap',
     'read-only': readOnly,
   };
 }

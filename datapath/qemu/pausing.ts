@@ -56,7 +56,7 @@ export async function resumeWrites(disk: ServedDisk): Promise<boolean> {
   const hasResumed = await command(disk, 'resume yet', async (qmp) => {
     if (!(await hasFront(qmp))) return;
     await setLimit(qmp, 0);
-    await releaseWaiting(qmp);
+    await releaseWaiting(key, qmp);
   });
   if (hasResumed) rmSync(paused, { force: true });
   return hasResumed;
@@ -65,7 +65,7 @@ export async function resumeWrites(disk: ServedDisk): Promise<boolean> {
 /** Lets the writes pass that wait now. */
 export async function letWritesPass(disk: ServedDisk): Promise<void> {
   if (isStopped(disk.pid) || hasWaitingWrites(disk.pid)) return;
-  await command(disk, 'complete its requests', releaseWaiting);
+  await command(disk, 'complete its requests', (qmp) => releaseWaiting(disk.key, qmp));
 }
 
 async function setLimit(qmp: Qmp, bytes: number): Promise<void> {
@@ -73,9 +73,11 @@ async function setLimit(qmp: Qmp, bytes: number): Promise<void> {
 }
 
 /** A new limit does not wake the waiting requests. But QEMU completes them before it reopens a node. */
-async function releaseWaiting(qmp: Qmp): Promise<void> {
+async function releaseWaiting(key: string, qmp: Qmp): Promise<void> {
   try {
-    await qmp.execute('blockdev-reopen', { options: [frontOptions(false, await topNode(qmp))] });
+    await qmp.execute('blockdev-reopen', {
+      options: [frontOptions(false, existsSync(processPaths(key).noTrims), await topNode(qmp))],
+    });
   } catch (error) {
     // The requests have passed also if the flush after them fails.
     if (!(error instanceof QmpRefusal)) throw error;

@@ -4,8 +4,9 @@
  *
  * It inherits the locks, and keeps them for its whole life, even if the call that started it dies.
  */
-import { closeSync, constants, existsSync, openSync, readFileSync, rmSync } from 'node:fs';
+import { closeSync, constants, existsSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { isPreallocated } from '../../formats/raw/preallocation.ts';
 import { waitsFor } from '../../src/call/deadline.ts';
 import type { DetachedProcess } from '../../src/commands/detached-process.ts';
 import { faultPoint } from '../../src/fault-point.ts';
@@ -112,7 +113,13 @@ async function startWith(
   makeProcessFolder(key);
   if (!readOnly) writeShare(key, firstShare(chain));
   const path = chain.images[0]?.path ?? '';
-  return { pid: await serveNodes(key, { path, nodes, locks: chain.descriptors }, readOnly), io };
+  const root = chain.images.at(-1);
+  if (!readOnly && root?.format === 'raw' && isPreallocated(root.path))
+    writeFileSync(processPaths(key).noTrims, '', { mode: 0o600 });
+  return {
+    pid: await serveNodes(key, { path, nodes, locks: chain.descriptors }, readOnly),
+    io,
+  };
 }
 
 /** Makes a new folder for a disk's process, which only root can use. */
@@ -169,7 +176,7 @@ export async function serveNodes(key: string, served: ServedNodes, readOnly: boo
 }
 
 function commandLine(
-  { nbd, qmp }: ProcessPaths,
+  { nbd, qmp, noTrims }: ProcessPaths,
   { nodes, objects = [] }: ServedNodes,
   readOnly: boolean,
 ): readonly string[] {
@@ -178,7 +185,10 @@ function commandLine(
   return [
     ...['--chardev', chardev, '--monitor', 'chardev=qmp'],
     ...[frontObject, ...objects].flatMap((object) => ['--object', JSON.stringify(object)]),
-    ...[...nodes, frontOptions(readOnly)].flatMap((node) => ['--blockdev', JSON.stringify(node)]),
+    ...[...nodes, frontOptions(readOnly, existsSync(noTrims))].flatMap((node) => [
+      '--blockdev',
+      JSON.stringify(node),
+    ]),
     ...['--nbd-server', JSON.stringify({ addr: { type: 'unix', path: nbd } })],
     ...['--export', JSON.stringify(diskExport(frontNode, readOnly))],
   ];

@@ -4,6 +4,7 @@ import { type ActivationRecord, isRecorded, withActivationState } from '../disks
 import { type DiskDriver, diskOf, findActive } from '../disks/driver.ts';
 import { listDiskProcesses } from '../disks/process.ts';
 import type { RunningDisk } from '../disks/running-disk.ts';
+import { ensureFreeSpaceWatcher } from '../free-space/ensure-watcher.ts';
 import { atRunningAddress } from '../schemes/address.ts';
 import { findScheme } from '../schemes/index.ts';
 
@@ -76,8 +77,22 @@ async function withActiveDisk<T, R extends ActivationRecord, Server>(
     const active = await findActive(driver, disk, state);
     if (active?.record.mode !== 'read-write' || driver.control === undefined) return undefined;
     const { server, record } = active;
-    return await work({ ...(await driver.control(disk, server, record, state)), path: record.path });
+    const running = { ...(await driver.control(disk, server, record, state)), path: record.path };
+    return await work(driver.pausing === undefined ? withWatcher(running) : running);
   });
+}
+
+/** A disk that the kernel serves needs no watcher, until it gets an overlay. */
+function withWatcher(disk: RunningDisk): RunningDisk {
+  const { prepare } = disk;
+  if (prepare === undefined) return disk;
+  return {
+    ...disk,
+    async prepare(image) {
+      await ensureFreeSpaceWatcher();
+      return await prepare(image);
+    },
+  };
 }
 
 /** Lists the open files of all processes that serve disks of this host, including those without a record. */

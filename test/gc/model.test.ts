@@ -68,7 +68,8 @@ class Life {
     const offset = cluster * this.#random.below(usedSize / cluster);
     const length = this.#random.below(2) === 0 ? diskSize - offset : cluster * (1 + this.#random.below(40));
     await this.#guest.trim(offset, length);
-    this.#content.trim(offset, length);
+    // A fast disk ignores trims, so its bytes must stay.
+    if (!this.#isFast) this.#content.trim(offset, length);
   }
 
   async #freeze(): Promise<Snapshot> {

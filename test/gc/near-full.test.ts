@@ -1,6 +1,7 @@
 /** Garbage collection never makes disks pause, and ends their pause if it can. */
 import { join } from 'node:path';
 import { beforeEach, expect, it, vi } from 'vitest';
+import type { Volume } from '../../src/smapi/interface.ts';
 import { fill } from '../support/disk.ts';
 import { Guest } from '../support/guest.ts';
 import { mountSmallStorage, type SmallStorage } from '../support/small-storage.ts';
@@ -94,21 +95,58 @@ it('a merge that would make disks pause waits, and the one that frees most makes
   expect(await collectGarbage(host)).toMatch(/: 2 images merged\n/);
 });
 
-it('the message names the VM whose shutdown allows a merge', async () => {
-  const { host, guests } = sr;
-  await host.makeSr({ 'image-format': 'raw' });
-  const volume = await host.makeVolume(BigInt(64 * MiB));
+/** A raw image that a destroyed snapshot has left below a volume. The volume hides all its data. */
+async function makeHiddenRaw(): Promise<Volume> {
+  await sr.host.makeSr({ 'image-format': 'raw' });
+  const volume = await sr.host.makeVolume(BigInt(64 * MiB));
   fill(volume, 1, 0, 48 * MiB);
   const snapshot = await sr.snapshot(volume);
-  fill(await guests.stat(volume), 2, 0, 48 * MiB);
-  await guests.stat(volume);
-  const guest = await guests.start(volume);
+  fill(await sr.guests.stat(volume), 2, 0, 48 * MiB);
+  await sr.guests.stat(volume);
   await sr.destroy(snapshot);
+  return volume;
+}
+
+it('a paused disk resumes after its own image is merged into a raw one', async () => {
+  const guest = await sr.guests.start(await makeHiddenRaw());
   await pause();
-  expect((await runCollector(host)).stderr).toMatch(
-    new RegExp(`shut down the VM of the disk .*${volume.key}\\), for about 48 MiB\\.`),
+  await collectGarbage(sr.host);
+  await vi.waitFor(async () => expect(await health()).toBe(''), { timeout: 60_000, interval: 250 });
+  await guest.expect(2, 0, 48 * MiB);
+});
+
+it('the message names the VM whose shutdown allows a merge', async () => {
+  const { host, guests } = sr;
+  const first = await makeHiddenRaw();
+  // Only one disk may run above a merge.
+  const volumes = [first, await host.call('Volume.clone', { sr: host.uuid, key: first.key })];
+  const running = await Promise.all(
+    volumes.map(async (volume) => ({ volume, guest: await guests.start(volume) })),
   );
-  await guests.stop(volume, guest);
+  await pause();
+  const { stderr } = await runCollector(host);
+  const named = running.filter(({ volume }) => stderr.includes(volume.key));
+  expect(named).toHaveLength(1);
+  for (const { volume, guest } of named) {
+    expect(stderr).toMatch(
+      new RegExp(`shut down the VM of the disk .*${volume.key}\\), for about 48 MiB\\.`),
+    );
+    await guests.stop(volume, guest);
+  }
   await collectGarbage(host);
-  expect(await health()).toBe('');
+  await vi.waitFor(async () => expect(await health()).toBe(''), { timeout: 60_000, interval: 250 });
+});
+
+it('a fast disk with a snapshot ignores trims, also after a pause', async () => {
+  const { host, guests } = sr;
+  await host.makeSr({ 'disk-type': 'fast' });
+  const volume = await host.makeVolume(BigInt(8 * MiB));
+  fill(volume, 1, 0, MiB);
+  await sr.snapshot(volume);
+  const guest = await guests.start(volume);
+  await pause();
+  storage.makeRoom();
+  await vi.waitFor(async () => expect(await health()).toBe(''), { timeout: 60_000, interval: 250 });
+  await guest.trim(0, MiB);
+  await guest.expect(1, 0, MiB);
 });

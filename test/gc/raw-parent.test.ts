@@ -24,7 +24,8 @@ async function makeGarbage(snapshots: number) {
   const first = await sr.snapshot(volume);
   const guest = await guests.start(volume);
   await guest.write(2, MiB);
-  await guest.trim(3 * MiB, size - 3 * MiB);
+  await guest.trim(0, MiB);
+  await guest.discard(3 * MiB, size - 3 * MiB);
   const kept: Volume[] = [];
   while (kept.length < snapshots) kept.push(await sr.snapshot(volume));
   await guest.write(3, 2 * MiB);
@@ -32,7 +33,7 @@ async function makeGarbage(snapshots: number) {
   return { volume, guest, kept };
 }
 
-it('a fast disk keeps its space through trims and growth, and its snapshot keeps its bytes', async () => {
+it('a fast disk keeps its space through trims, zeros and growth, and its snapshot keeps its bytes', async () => {
   const { volume, guest, kept } = await makeGarbage(1);
   expect(await collectGarbage(sr.host)).toMatch(/: 1 images merged\n/);
   expect(await sr.guests.content(kept[0] as Volume)).toEqual([1, 2, 0, 0]);

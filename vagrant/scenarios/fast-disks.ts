@@ -25,7 +25,7 @@ const mebibytes = 16;
 const room = (mebibytes << 20) / blockSize;
 const guest = '7';
 
-/** A fast disk whose guest writes. */
+/** A running fast disk, and its writer. */
 interface Written {
   readonly host: Host;
   readonly sr: Sr;

@@ -1,18 +1,18 @@
 import type { Handler, Volume } from '../../src/smapi/interface.ts';
 import { type AttachedSr, getAttached } from '../attached/attached.ts';
+import { makesFastDisks } from '../filled/fast.ts';
+import {
+  addFilledVolume,
+  type ImagePlan,
+  makeFilledImage,
+  requireKnownToQemu,
+} from '../filled/filled-image.ts';
 import { describeVolume } from '../images/in-use.ts';
 import { ImageLocks } from '../images/lock.ts';
 import { readCatalog } from '../store/catalog.ts';
 import { type Progress, runAsTask } from '../tasks/run.ts';
 import { stopAt } from '../trees/fault-points.ts';
 import { getVolume } from '../volumes/base.ts';
-import { makesFastDisks } from '../volumes/fast.ts';
-import {
-  addFilledVolume,
-  type ImagePlan,
-  makeFilledImage,
-  requireKnownToQemu,
-} from '../volumes/filled-image.ts';
 import { inheritedKeys, newVolume, statNew } from '../volumes/new.ts';
 import { lockContent } from '../volumes/source.ts';
 
@@ -50,13 +50,16 @@ async function copyVolume(
     const images = await lockContent(catalog, from.path, sourceLocks, row, 'it is copied');
     return { source: row, chain: images };
   });
-  const format = await readCatalog(to, ({ imageFormat }) => imageFormat);
+  const { format, isFast } = await readCatalog(to, ({ imageFormat }) => ({
+    format: imageFormat,
+    isFast: makesFastDisks(to.path),
+  }));
   requireKnownToQemu(source, format, 'the other SR has images in');
   const plan: ImagePlan = {
     call: 'copy',
     what: `the copy of ${describeVolume(source)}`,
     format,
-    isFast: makesFastDisks(to.path),
+    isFast,
     size: source.image.virtualSize,
     source: { folder: from.path, chain, inherit: sourceLocks.inherit(source.image) },
   };

@@ -1,14 +1,14 @@
-import { sharableFormat } from '../../formats/index.ts';
+import { fastFormat, sharableFormat } from '../../formats/index.ts';
 import type { Handler } from '../../src/smapi/interface.ts';
 import { getAttached } from '../attached/attached.ts';
 import type { Image } from '../catalog/images.ts';
 import type { CatalogReader } from '../catalog/locked.ts';
 import { addVolume, type VolumeRow } from '../catalog/volumes.ts';
 import { checkText, textLimits } from '../config/text.ts';
+import { makesFastDisks } from '../filled/fast.ts';
 import { ImageLocks } from '../images/lock.ts';
 import { changeCatalog } from '../store/catalog.ts';
 import { changeTree } from '../trees/tree-change.ts';
-import { makesFastDisks } from '../volumes/fast.ts';
 import { chooseKey, statNew } from '../volumes/new.ts';
 import { roundSize } from '../volumes/size.ts';
 
@@ -35,11 +35,8 @@ export const create: Handler<'Volume.create'> = async ({ dbg, sr, name, descript
     keys: {},
     image,
   });
-  if (makesFastDisks(attached.path)) {
-    const { createFast } = await import('../volumes/create-fast.ts');
-    return await createFast(attached, locks, { dbg, size }, rowOf);
-  }
-  return await changeCatalog(attached, async ({ database, imageFormat }) => {
+  const thin = await changeCatalog(attached, async ({ database, imageFormat }) => {
+    if (imageFormat === fastFormat && makesFastDisks(attached.path)) return undefined;
     const format = sharable ? sharableFormat : imageFormat;
     const virtualSize = roundSize(size, format);
     const image: Image = {
@@ -60,4 +57,7 @@ export const create: Handler<'Volume.create'> = async ({ dbg, sr, name, descript
     });
     return statNew(database, attached, row.key);
   });
+  if (thin !== undefined) return thin;
+  const { createFast } = await import('../filled/create-fast.ts');
+  return await createFast(attached, locks, { dbg, size }, rowOf);
 };

@@ -1,7 +1,7 @@
 import type { Handler } from '../../src/smapi/interface.ts';
 import { getAttached } from '../attached/attached.ts';
+import { allocateGrowth } from '../filled/fast.ts';
 import { VolumeInUseElsewhere } from '../images/lock.ts';
-import { allocateGrowth } from '../volumes/fast.ts';
 import { growHere } from '../volumes/grow-here.ts';
 
 /**

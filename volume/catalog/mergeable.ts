@@ -2,6 +2,7 @@
  * Finds images that can be merged: a frozen image without a volume and with exactly one child. If a snapshot without
  * data refers to the image, the child must be frozen, too; see volume/cbt/index.ts.
  */
+import { formatDriver } from '../../formats/index.ts';
 import { findImage, type Image } from './images.ts';
 import type { CatalogReader } from './locked.ts';
 import type { Merge } from './merges.ts';
@@ -48,4 +49,10 @@ function findImages(database: CatalogReader, merge: Merge): MergeImages | undefi
   const parent = findImage(database, merge.parent);
   const child = findImage(database, merge.child);
   return parent === undefined || child === undefined ? undefined : { parent, child };
+}
+
+/** Whether images of these formats can be merged below a running disk. */
+export function canMergeLive({ parent, child }: MergeImages): boolean {
+  const { mergeIntoParent, changesParent } = formatDriver(child.format);
+  return mergeIntoParent !== undefined && (parent.format === child.format || changesParent);
 }

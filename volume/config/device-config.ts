@@ -2,7 +2,13 @@
  * Parses the device-config of an SR. Errors never quote an invalid value, because it may be a secret under the wrong key.
  */
 
-import { formatDriver, type ImageFormat, imageFormats, isImageFormat } from '../../formats/index.ts';
+import {
+  fastFormat,
+  formatDriver,
+  type ImageFormat,
+  imageFormats,
+  isImageFormat,
+} from '../../formats/index.ts';
 import type { Chap } from '../../src/iscsi/chap.ts';
 import { formatPortals, iscsiPort, type Portal, parsePort, parsePortals } from '../../src/iscsi/portal.ts';
 import { parseTargetNames } from '../../src/iscsi/target-name.ts';
@@ -98,7 +104,7 @@ export function parseIsFast(configuration: Configuration): boolean {
 export function parseImageFormat(configuration: Configuration): ImageFormat {
   const name = given(configuration, 'image-format')?.trim().toLowerCase();
   if (parseIsFast(configuration)) {
-    if (name === undefined || name === 'raw') return 'raw';
+    if (name === undefined || name === fastFormat) return fastFormat;
     throw invalid('fast disks are raw; leave out image-format or disk-type');
   }
   if (name === undefined) {

@@ -13,6 +13,7 @@ import { messageOf } from '../../src/text/error-message.ts';
 import type { AttachedSr } from '../attached/attached.ts';
 import { listWithDescendants } from '../catalog/images.ts';
 import type { CatalogReader } from '../catalog/locked.ts';
+import { canMergeLive } from '../catalog/mergeable.ts';
 import { findWriter } from '../catalog/volumes.ts';
 import { srImage } from '../images/lock.ts';
 import { imageFile } from '../layout/sr-folder.ts';
@@ -31,7 +32,7 @@ import { Order, type Step } from './order.ts';
 import { recoverAll, recoverCatalog } from './recover.ts';
 import { returnToKernel } from './return-to-kernel.ts';
 import { survey } from './survey.ts';
-import { canMergeLive, listWork } from './work.ts';
+import { listWork } from './work.ts';
 
 /** Milliseconds between two calls of stopOrphanedDisks. */
 const orphanedDisksInterval = 10_000;

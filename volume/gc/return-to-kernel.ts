@@ -1,4 +1,4 @@
-/** Merges the overlay of a running disk into its raw image, which the kernel then serves again; see docs/internals/images.md. */
+/** Merges the overlay of a running disk into its raw image, which the kernel then serves again; see docs/internals/datapath.md. */
 import { renameSync } from 'node:fs';
 import { type RunningDisk, withRunningDisk } from '../../datapath/running/index.ts';
 import { formatDriver, type Inherited } from '../../formats/index.ts';

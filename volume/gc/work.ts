@@ -4,7 +4,13 @@ import { isRunning, listWrittenDisks } from '../../datapath/running/index.ts';
 import { formatDriver } from '../../formats/index.ts';
 import { type Image, listChain } from '../catalog/images.ts';
 import type { CatalogReader } from '../catalog/locked.ts';
-import { findLeafMerge, findMergeable, listMergeable, type MergeImages } from '../catalog/mergeable.ts';
+import {
+  canMergeLive,
+  findLeafMerge,
+  findMergeable,
+  listMergeable,
+  type MergeImages,
+} from '../catalog/mergeable.ts';
 import { allocatedSize } from '../images/allocation.ts';
 import { imageFile } from '../layout/sr-folder.ts';
 import { depthLimit } from '../trees/depth.ts';
@@ -20,7 +26,7 @@ export interface Work {
   readonly merges: readonly MergeImages[];
   /** Images to which disks of this host write. They can be frozen, and then be merged with their parents. */
   readonly leaves: readonly MergeImages[];
-  /** Those of the leaves whose parents are raw, and are needed for nothing else. */
+  /** Leaves that can return to the kernel: the parent is raw, and no snapshot needs it. */
   readonly returns: readonly MergeImages[];
 }
 
@@ -77,10 +83,4 @@ function mayGetOverlay(
   const chain = listChain(database, child);
   const isWaiting = merges.some((merge) => merge.child.uuid === child.parent && canMergeLive(merge));
   return !isWaiting && chain.length < depthLimit;
-}
-
-/** Whether images of these formats can be merged below a running disk. */
-export function canMergeLive({ parent, child }: MergeImages): boolean {
-  const { mergeIntoParent, changesParent } = formatDriver(child.format);
-  return mergeIntoParent !== undefined && (parent.format === child.format || changesParent);
 }

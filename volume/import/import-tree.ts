@@ -28,6 +28,7 @@ import { addIntent, markLongRunning, removeIntent } from '../catalog/intents.ts'
 import type { CatalogReader, CatalogWriter } from '../catalog/locked.ts';
 import { findVolumeAttribute } from '../catalog/volume-attribute.ts';
 import { addVolume, hasVolume } from '../catalog/volumes.ts';
+import { makeFast, makesFastDisks } from '../filled/fast.ts';
 import { allocatedSize } from '../images/allocation.ts';
 import { writeVolumeAttribute } from '../images/attributes.ts';
 import { makeImage, markFrozen, removeImageFile } from '../images/files.ts';
@@ -37,7 +38,6 @@ import { imageFile } from '../layout/sr-folder.ts';
 import { keepHeadroom, requireCopySpace, reserveSpace } from '../space/headroom.ts';
 import { type Catalog, changeCatalog } from '../store/catalog.ts';
 import type { Progress } from '../tasks/run.ts';
-import { makeFast, makesFastDisks } from '../volumes/fast.ts';
 import { roundSize } from '../volumes/size.ts';
 import { chainOf, type ImportTree, type NewVolume } from './form-trees.ts';
 import { sourceKeys } from './import-state.ts';

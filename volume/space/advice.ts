@@ -1,9 +1,8 @@
 /** Names the snapshots and the VMs that keep a full SR from freeing space. */
-import { formatDriver } from '../../formats/index.ts';
 import { formatSize } from '../../src/size.ts';
 import { findImage, type Image, listChildren } from '../catalog/images.ts';
 import type { CatalogReader } from '../catalog/locked.ts';
-import type { MergeImages } from '../catalog/mergeable.ts';
+import { canMergeLive, type MergeImages } from '../catalog/mergeable.ts';
 import { type BareVolume, listBareVolumes } from '../catalog/volumes.ts';
 import { describeVolume } from '../images/in-use.ts';
 import { guessFreed } from './needed-space.ts';
@@ -37,7 +36,7 @@ export function listSnapshotRemedies(database: CatalogReader): readonly Remedy[]
     if (readWrite || others.length > 0) return [];
     const action = `destroy the snapshot ${volumes.map(describeVolume).join(' and ')}`;
     if (child === undefined) return [{ action, effect: sizeWithAncestors(image) }];
-    const isOffline = formatDriver(image.format).mergeIntoParent === undefined;
+    const isOffline = !canMergeLive({ parent: image, child });
     return [
       { action: isOffline ? `${action}, and shut its VM down` : action, effect: { parent: image, child } },
     ];

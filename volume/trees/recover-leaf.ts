@@ -64,7 +64,7 @@ export async function dropUnusedOverlay(
   return findImage(database, parent.uuid) ?? parent;
 }
 
-/** Completes a merge into a raw image whose process died before the next image named that one. */
+/** A merge into a raw image can die before its last step. Then the image above still names the merged one as its parent. */
 async function completeRebase(
   database: CatalogWriter,
   folder: string,
@@ -87,7 +87,7 @@ async function completeRebase(
   if (isNamed === true && ![leaf.uuid, leaf.parent].includes(above.uuid)) removeIntent(database, above);
 }
 
-/** Completes a freeze whose process died. The disk does not write to the frozen image any more. */
+/** Completes a freeze after its call died. The disk already writes to its new image. */
 async function completeFreeze(database: CatalogWriter, folder: string, leaf: Image): Promise<void> {
   const frozen = leaf.parent === undefined ? undefined : findImage(database, leaf.parent);
   if (frozen === undefined || !hasIntent(database, frozen)) return;

@@ -1,4 +1,5 @@
 /** The limits of a volume's disk. The catalog has them, and the URI brings them to each host that starts the disk. */
+
 import { callHost, findHost, type HostCalls } from '../../cluster/pool/host-calls.ts';
 import {
   applyLimits,
@@ -8,6 +9,7 @@ import {
   limitKinds,
   listActiveDisks,
 } from '../../datapath/running/index.ts';
+import { formatDriver } from '../../formats/index.ts';
 import { findUser } from '../../formats/locks/index.ts';
 import { log } from '../../src/posix/log.ts';
 import { isKind, PluginError } from '../../src/smapi/errors.ts';
@@ -67,7 +69,7 @@ function requireLimitable(database: CatalogReader, row: VolumeRow): void {
   if (hasLimits(`${format}+file`)) return;
   throw new PluginError(
     'LimitsUnsupported',
-    `The volume ${describeVolume(row)} has the format ${format}, but only qcow2 disks can have limits. ${format === 'raw' ? `Run gfs2-sr volume convert ${row.key} --to thin.` : 'Copy it to an SR with image-format=qcow2.'}`,
+    `The volume ${describeVolume(row)} has the format ${format}, but only qcow2 disks can have limits. ${formatDriver(format).isKnownToQemu ? `Run gfs2-sr volume convert ${row.key} --to thin.` : 'Copy it to an SR with image-format=qcow2.'}`,
   );
 }
 

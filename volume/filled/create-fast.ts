@@ -1,3 +1,4 @@
+import { fastFormat } from '../../formats/index.ts';
 import type { Volume } from '../../src/smapi/interface.ts';
 import type { AttachedSr } from '../attached/attached.ts';
 import type { Image } from '../catalog/images.ts';
@@ -6,8 +7,8 @@ import type { VolumeRow } from '../catalog/volumes.ts';
 import type { ImageLocks } from '../images/lock.ts';
 import { runAsTask } from '../tasks/run.ts';
 import { stopAt } from '../trees/fault-points.ts';
+import { statNew } from '../volumes/new.ts';
 import { addFilledVolume, makeFilledImage } from './filled-image.ts';
-import { statNew } from './new.ts';
 
 /**
  * Creates a fast disk, as a task. The time depends on the size.
@@ -20,7 +21,7 @@ export async function createFast(
   { dbg, size }: { readonly dbg: string; readonly size: bigint },
   rowOf: (database: CatalogReader, image: Image) => VolumeRow,
 ): Promise<Volume> {
-  const plan = { call: 'create', what: 'this fast disk', format: 'raw', isFast: true, size } as const;
+  const plan = { call: 'create', what: 'this fast disk', format: fastFormat, isFast: true, size } as const;
   return await runAsTask(
     { what: 'create a fast disk', sr: sr.uuid, dbg },
     (progress) =>

@@ -1,4 +1,5 @@
 /** Makes a stopped disk fast or thin. The volume keeps its key and its snapshots. */
+import { fastFormat, thinFormat } from '../../formats/index.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
 import type { AttachedSr } from '../attached/attached.ts';
 import { type Image, listChain } from '../catalog/images.ts';
@@ -14,8 +15,8 @@ import { keepHeadroom, requireCopySpace } from '../space/headroom.ts';
 import { changeCatalog, readCatalog } from '../store/catalog.ts';
 import type { Progress } from '../tasks/run.ts';
 import { changeTree } from '../trees/tree-change.ts';
-import { getVolume, requireWritable } from './base.ts';
-import { findBootClone } from './boot-clone.ts';
+import { getVolume, requireWritable } from '../volumes/base.ts';
+import { findBootClone } from '../volumes/boot-clone.ts';
 import { findFastRoot, makeFast, notePhysicalSize } from './fast.ts';
 import { addFilledImage, type ImagePlan, makeFilledImage, requireKnownToQemu } from './filled-image.ts';
 
@@ -52,14 +53,14 @@ export async function convertVolume(
   if (found === undefined) return 'unchanged';
   const { row, chain } = found;
   const what = `the ${type} copy of ${describeVolume(row)}`;
-  if (type === 'fast' && row.image.format === 'raw') {
+  if (type === 'fast' && row.image.format === fastFormat) {
     await allocate(sr, row, progress);
     return 'allocated';
   }
   const plan: ImagePlan = {
     call: 'convert',
     what,
-    format: type === 'fast' ? 'raw' : 'qcow2',
+    format: type === 'fast' ? fastFormat : thinFormat,
     isFast: type === 'fast',
     size: row.image.virtualSize,
     source: { folder: sr.path, chain, inherit: locks.inherit(row.image) },
@@ -104,9 +105,9 @@ function requireConvertible(row: VolumeRow, type: DiskType): void {
 /** A fast disk with an overlay does not run in the kernel, and one that has lost space is not fast everywhere. */
 function isOfType(database: CatalogReader, folder: string, chain: readonly Image[], type: DiskType): boolean {
   const [image] = chain;
-  if (type === 'thin') return chain.at(-1)?.format === 'qcow2';
+  if (type === 'thin') return chain.at(-1)?.format === thinFormat;
   return (
-    image?.format === 'raw' &&
+    image?.format === fastFormat &&
     findFastRoot(database, folder, image) !== undefined &&
     lacking(folder, image) <= 0
   );

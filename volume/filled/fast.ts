@@ -1,5 +1,7 @@
 /** Fast disks: volumes on a preallocated raw image. */
+
 import { existsSync, statSync } from 'node:fs';
+import { fastFormat } from '../../formats/index.ts';
 import {
   isPreallocated,
   markPreallocated,
@@ -14,8 +16,8 @@ import { imageFile, imagesFolder } from '../layout/sr-folder.ts';
 import { keepHeadroom, requireCopySpace } from '../space/headroom.ts';
 import { changeCatalog, readCatalog } from '../store/catalog.ts';
 import type { Progress } from '../tasks/run.ts';
-import { getVolume } from './base.ts';
-import { roundSize } from './size.ts';
+import { getVolume } from '../volumes/base.ts';
+import { roundSize } from '../volumes/size.ts';
 
 /** Bytes that a stopped disk gets at once. */
 const step = 512 << 20;
@@ -28,7 +30,7 @@ export function makesFastDisks(folder: string): boolean {
 /** The preallocated image on which an image builds, or that image itself. Undefined for a thin disk. */
 export function findFastRoot(database: CatalogReader, folder: string, image: Image): Image | undefined {
   const root = listChain(database, image).at(-1) ?? image;
-  return root.format === 'raw' && isPreallocated(imageFile(folder, root)) ? root : undefined;
+  return root.format === fastFormat && isPreallocated(imageFile(folder, root)) ? root : undefined;
 }
 
 /**

@@ -28,8 +28,8 @@ import { findCopySpace, keepHeadroom, requireCopySpace, reserveSpace } from '../
 import { changeCatalog, readCatalog } from '../store/catalog.ts';
 import type { Progress } from '../tasks/run.ts';
 import { type ImageCall, stopAt } from '../trees/fault-points.ts';
+import { roundSize } from '../volumes/size.ts';
 import { makeFast } from './fast.ts';
-import { roundSize } from './size.ts';
 
 /** Milliseconds for all data. */
 const limit = 24 * 3_600_000;
