@@ -47,8 +47,10 @@ it('limits a running disk for all its clients together, also after a snapshot, a
   const guest = await sr.guests.start(volume);
   await set(volume, '--requests', '100');
   await sr.snapshot(volume);
-  const rates = await Promise.all([send(volume, 100, 4 * KiB), send(volume, 100, 4 * KiB, '-w')]);
-  expect(Math.min(...rates)).toBeLessThan(65);
+  // One clock for both, because a client that starts late has the disk for itself at its end.
+  const began = performance.now();
+  await Promise.all([send(volume, 100, 4 * KiB), send(volume, 100, 4 * KiB, '-w')]);
+  expect(100 / ((performance.now() - began) / 1000)).toBeLessThan(65);
   await set(volume, '--bytes', '4MiB');
   expect(await send(volume, 16, 256 * KiB, '-w', '--pattern=7')).toBeLessThan(20);
   await guest.expect(7, 0, 4 * MiB);
