@@ -1,7 +1,7 @@
 /** Makes qcow2 images, and changes them by qemu-img. Each call states the formats, so that qemu-img never guesses them. */
 import { closeSync, fsyncSync, openSync, rmSync, statSync } from 'node:fs';
 import { syncFile } from '../../src/atomic-file.ts';
-import type { FormatDriver } from '../driver/index.ts';
+import type { FormatDriver, Inherited } from '../driver/index.ts';
 import { rawFormat } from '../raw/driver.ts';
 import { isPreallocated, preallocate, stepBesideGuest } from '../raw/preallocation.ts';
 import { eachStoredPart, mapImage } from '../tools/allocation-map.ts';
@@ -10,6 +10,7 @@ import { writeEmptyImage } from './empty-image.ts';
 import { hasNoClusters, readQcow2Header } from './header.ts';
 import { processingLimit as limit, nameOf, unlocked, writeIntoParent } from './merge.ts';
 import { estimateOverlap } from './overlap.ts';
+import { Tables } from './tables.ts';
 import { requireWholeQcow2 } from './whole.ts';
 
 /** qcow2 images. */
@@ -69,6 +70,7 @@ export const qcow2Format: FormatDriver = {
   async mergeIntoParent(child, parent, options) {
     const { size, backing } = readQcow2Header(child);
     const format = backing?.format === 'raw' ? 'raw' : 'qcow2';
+    const hasLeaks = format === 'qcow2' && hasHiddenLeaks(parent);
     if (format === 'raw') {
       const length = statSync(parent).size;
       if (isPreallocated(parent))
@@ -79,6 +81,7 @@ export const qcow2Format: FormatDriver = {
       await qemuImg(args, parent, { inherit: options.inherit });
     }
     await writeIntoParent(child, parent, format, options);
+    if (hasLeaks) await freeLeaks(parent, options.inherit, options.signal);
   },
 
   async check(file, inherit, signal) {
@@ -98,18 +101,25 @@ export const qcow2Format: FormatDriver = {
     return { leaks, corruptions: corruptions + errors };
   },
 
-  // qemu-img writes the tables in a safe order, so that a crash leaves only leaks.
-  async freeLeaks(file, inherit, signal) {
-    await qemuImg(['check', '-q', '-r', 'leaks', nameOf(alone(file))], file, {
-      inherit,
-      ...(signal === undefined ? {} : { signal }),
-      timeout: limit,
-
-      expect: [0, 3],
-    });
-    syncFile(file);
-  },
+  freeLeaks,
 };
+
+/** qemu-img writes the tables in a safe order, so that a crash leaves only leaks. */
+async function freeLeaks(file: string, inherit: Inherited, signal?: AbortSignal): Promise<void> {
+  await qemuImg(['check', '-q', '-r', 'leaks', nameOf(alone(file))], file, {
+    inherit,
+    ...(signal === undefined ? {} : { signal }),
+    timeout: limit,
+    expect: [0, 3],
+  });
+  syncFile(file);
+}
+
+/** A killed process can leave counted clusters behind the end of the file. `qemu-img check` finds them only after the file has grown. */
+function hasHiddenLeaks(file: string): boolean {
+  using tables = new Tables(file);
+  return tables.isCountedFrom(Math.ceil(tables.length / tables.header.cluster));
+}
 
 /** QEMU's options for an image without the parents that its header names. */
 function alone(filename: string): Readonly<Record<string, unknown>> {

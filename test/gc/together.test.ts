@@ -1,7 +1,10 @@
 /** Garbage collection beside others who want the same images. */
 import { once } from 'node:events';
+import { closeSync, openSync, writeSync } from 'node:fs';
+import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, it } from 'vitest';
+import { readQcow2Header } from '../../formats/qcow2/header.ts';
 import { checkConsistent } from '../support/consistency.ts';
 import { fill, read, runs } from '../support/disk.ts';
 import { pendingTask } from '../support/tasks.ts';
@@ -122,6 +125,20 @@ it('is a failed task when its process was killed, and another host completes its
   ]);
   while (!(await collectGarbage(other)).includes('1 images merged')) await sleep(500);
   expect(runs(await other.call('Volume.stat', { sr, key }))).toBe(`1x${8 << 20} 0x${size - (8 << 20)}`);
+  checkConsistent(host);
+});
+
+it('frees a cluster that a killed merge has counted behind the end of the parent', async () => {
+  using host = new VolumeHost();
+  const sr = await host.makeSr({ 'image-format': 'qcow2' });
+  const key = await makeGarbage(host, 1 << 20);
+  const files = host.images().map((name) => join(host.path, 'images', name));
+  const parent = openSync(files.find((file) => readQcow2Header(file).backing === undefined) ?? '', 'r+');
+  // An empty image has four clusters of 128 KiB. The third has their reference counts, of two bytes each.
+  writeSync(parent, Buffer.of(0, 1), 0, 2, 2 * (128 << 10) + 4 * 2);
+  closeSync(parent);
+  expect(await collectGarbage(host)).toContain('1 images merged');
+  expect(runs(await host.call('Volume.stat', { sr, key }))).toBe(`1x${1 << 20} 0x${size - (1 << 20)}`);
   checkConsistent(host);
 });
 
