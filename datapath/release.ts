@@ -1,4 +1,5 @@
 import { findSrImage, noteHandOver } from '../formats/locks/index.ts';
+import { completeEvenIfLate } from '../src/call/deadline.ts';
 import { faultPoint } from '../src/fault-point.ts';
 import { log } from '../src/posix/log.ts';
 import { PluginError } from '../src/smapi/errors.ts';
@@ -32,9 +33,11 @@ export async function releaseDisk<R extends ActivationRecord, Server>(
   lossy = false,
 ): Promise<void> {
   const named = findByOtherName(driver, disk, domain) ?? disk;
-  await withActivationState(named.key, named.path, driver.isRecord, (state) =>
-    release(driver, named, domain, state, lossy),
-  );
+  await withActivationState(named.key, named.path, driver.isRecord, (state) => {
+    const work = (): Promise<void> => release(driver, named, domain, state, lossy);
+    // On storage that hangs, even open(2) and close(2) of a device can wait.
+    return lossy ? completeEvenIfLate(`the storage of the image ${named.path}`, work) : work();
+  });
 }
 
 /**

@@ -111,6 +111,6 @@ function endWithoutWaiting(): void {
   if (endsWithoutWaiting) return;
   endsWithoutWaiting = true;
   process.once('exit', (code) =>
-    posix().setDeadline(0, 2, '', '', Number(process.env.GFS2_SR_LAUNCHER ?? 0), code === 0 ? 0 : 1),
+    posix().setDeadline(0, 2, '', '', Number(process.env.GFS2_SR_LAUNCHER ?? 0), code === 0 ? 0 : 1, false),
   );
 }

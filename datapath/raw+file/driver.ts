@@ -1,6 +1,7 @@
 import { closeSync, existsSync, rmSync, statSync } from 'node:fs';
 import { basename } from 'node:path';
 import { dismissReaders, findSrImage, interruptMerges, type SrImage } from '../../formats/locks/index.ts';
+import { waitsFor } from '../../src/call/deadline.ts';
 import { Reverter } from '../../src/call/reverter.ts';
 import { faultPoint } from '../../src/fault-point.ts';
 import { recordImageHolder } from '../../src/locks/image-holder.ts';
@@ -56,8 +57,14 @@ export const rawFileDriver: DiskDriver<LoopRecord, LoopBinding> = {
   ],
   describeServer: ({ loop }, access) => `${loopPath(loop)}, ${access}, ${describeInputOutput(loop)}`,
   metersOf: ({ loop }) => ({ device: basename(frontOf(loop)) }),
-  find: (disk, record) =>
-    record === undefined ? findBinding(loopIdentity(disk)) : bindingOf(record.loop, loopIdentity(disk)),
+  async find(disk, record) {
+    if (record === undefined) return await findBinding(loopIdentity(disk));
+    // The kernel opens no device while sync(2) of any process flushes it.
+    waitsFor(`the storage to flush ${loopPath(record.loop)}`);
+    const binding = await bindingOf(record.loop, loopIdentity(disk));
+    waitsFor(`the storage of the image ${disk.path}`);
+    return binding;
+  },
   serves: ({ clearing }) => !clearing,
   describe: ({ number }) => `is active as ${loopPath(number)}`,
   start,

@@ -20,6 +20,7 @@ let call = '';
 let speaksJson = false;
 let set = false;
 let least = 0;
+let continues = false;
 
 /** Sets the name of this process's call, and the format of its answer. */
 export function deadlineFor(entry: string, json: boolean): void {
@@ -44,6 +45,12 @@ export function waitsFor(what: string, limit = defaultLimit): void {
   if (call === '') return;
   // Tests use a shorter limit.
   const given = Number(process.env.GFS2_SR_DEADLINE_MS ?? Math.max(limit, least));
+  set = true;
+  if (continues) {
+    const line = `${call} has waited ${given / 1000} s for ${what}. It continues in the background.`;
+    posix().setDeadline(given, answerDescriptor(), 'null\n', line, launcher(), 0, true);
+    return;
+  }
   const error = new PluginError(
     'CallTimeout',
     `${call} has waited ${given / 1000} s for ${what}. See the kernel's log and that storage, and repeat the call when it answers.`,
@@ -56,8 +63,23 @@ export function waitsFor(what: string, limit = defaultLimit): void {
     error.message,
     launcher(),
     1,
+    false,
   );
-  set = true;
+}
+
+/**
+ * Runs the last work of a call without a result. If a deadline passes, the call succeeds, and its process completes the work when the
+ * storage answers. The caller must hold a lock that later calls wait for.
+ */
+export async function completeEvenIfLate(what: string, work: () => Promise<void>): Promise<void> {
+  continues = true;
+  waitsFor(what);
+  try {
+    await work();
+  } finally {
+    continues = false;
+    waitsFor(what);
+  }
 }
 
 /** Whether this process runs a call, so that another thread can answer for it. */
@@ -72,7 +94,7 @@ export function canAnswerForHung(): boolean {
  * @param answer its result, as JSON.
  */
 export function answerForHung(answer: string): void {
-  posix().setDeadline(0, answerDescriptor(), `${answer}\n`, '', launcher(), 0);
+  posix().setDeadline(0, answerDescriptor(), `${answer}\n`, '', launcher(), 0, false);
 }
 
 function launcher(): number {

@@ -1,6 +1,7 @@
 #include "deadline.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <signal.h>
 #include <unistd.h>
 
@@ -17,6 +18,9 @@ void Deadline::Watch(void* argument) {
       uv_cond_timedwait(&self->changed_, &self->mutex_, self->end_ - now);
     } else {
       self->Answer();
+      if (!self->continues_) _exit(self->exit_code_);
+      self->answered_ = true;
+      self->end_ = kNever;
     }
   }
 }
@@ -34,7 +38,11 @@ void Deadline::Answer() const {
     }
   }
   // The thread that hangs keeps this process alive, but the caller reads its pipes to the end. So close them.
-  for (const int fd : {0, 1, 2, fd_}) close(fd);
+  // Their numbers stay taken, because a process that continues would otherwise print into its next file.
+  const int nothing = open("/dev/null", O_RDWR | O_CLOEXEC);
+  for (const int fd : {0, 1, 2, fd_}) {
+    if (dup2(nothing, fd) < 0) close(fd);
+  }
   if (launcher_ < 0) {
     const unsigned char code = static_cast<unsigned char>(exit_code_);
     // Ignore errors, because a launcher that has closed the socket needs no answer.
@@ -42,5 +50,4 @@ void Deadline::Answer() const {
   }
   if (launcher_ > 0 && launcher_ == getppid()) kill(launcher_, exit_code_ == 0 ? SIGUSR2 : SIGUSR1);
   if (!line_.empty()) Log(LOG_ERR, line_);
-  _exit(exit_code_);
 }

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <sys/types.h>
+#include <unistd.h>
 #include <uv.h>
 
 #include <cstdint>
@@ -18,9 +19,10 @@ class Deadline {
   }
 
   // Returns false if the host cannot start more threads.
-  bool Set(uint64_t milliseconds, int fd, std::string answer, std::string line, pid_t launcher, int exit_code) {
+  bool Set(uint64_t milliseconds, int fd, std::string answer, std::string line, pid_t launcher, int exit_code,
+           bool continues) {
     uv_mutex_lock(&mutex_);
-    if (ended_) {
+    if (ended_ || answered_) {
       uv_mutex_unlock(&mutex_);
       return true;
     }
@@ -30,6 +32,7 @@ class Deadline {
     line_ = std::move(line);
     launcher_ = launcher;
     exit_code_ = exit_code;
+    continues_ = continues;
     if (!started_) {
       uv_thread_t thread;
       started_ = uv_thread_create(&thread, Watch, this) == 0;
@@ -41,8 +44,9 @@ class Deadline {
   }
 
   void End() {
-    // After the deadline, the other thread keeps the mutex, so this call blocks until the process ends.
+    // The other thread keeps the mutex while it answers, so a call never gets two answers.
     uv_mutex_lock(&mutex_);
+    if (answered_) _exit(exit_code_);
     end_ = kNever;
     ended_ = true;
     uv_mutex_unlock(&mutex_);
@@ -63,7 +67,7 @@ class Deadline {
   }
 
   static void Watch(void* argument);
-  [[noreturn]] void Answer() const;
+  void Answer() const;
 
   uv_mutex_t mutex_;
   uv_cond_t changed_;
@@ -73,6 +77,8 @@ class Deadline {
   std::string line_;
   pid_t launcher_ = 0;
   int exit_code_ = 1;
+  bool continues_ = false;
+  bool answered_ = false;
   bool started_ = false;
   bool ended_ = false;
 };

@@ -23,7 +23,7 @@ interface Posix {
    * 1. Write `answer` to `fd`.
    * 2. Inform the `launcher`.
    * 3. Write `line` to syslog, unless it is empty.
-   * 4. End the process with the exit code.
+   * 4. End the process with the exit code. If it `continues`, `endDeadline` does that instead.
    *
    * A positive `launcher` is the parent process. It receives SIGUSR2 for the exit code 0, and SIGUSR1
    * otherwise. A negative one is minus the descriptor of a socket, which receives the exit code. 0 means
@@ -36,6 +36,7 @@ interface Posix {
     line: string,
     launcher: number,
     exitCode: 0 | 1,
+    continues: boolean,
   ): void;
   /** After its return, no deadline ends this process, not even one that is set later. */
   endDeadline(): void;

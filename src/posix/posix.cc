@@ -7,7 +7,7 @@
 //   getXattr(fd, name) -> the extended attribute's text, or the errno
 //   setXattr(fd, name, text) -> 0, or the errno
 //   exchange(path, other) -> 0, or the errno
-//   setDeadline(milliseconds, fd, answer, line, launcher, exitCode)
+//   setDeadline(milliseconds, fd, answer, line, launcher, exitCode, continues)
 //   endDeadline()
 //   allowDeadline()
 //   exit(code)
@@ -207,23 +207,25 @@ napi_value Remount(napi_env env, napi_callback_info info) {
 }
 
 napi_value SetDeadline(napi_env env, napi_callback_info info) {
-  napi_value argv[6];
+  napi_value argv[7];
   int64_t milliseconds = 0;
   int32_t fd = -1;
   std::string answer;
   std::string line;
   int32_t launcher = 0;
   int32_t exit_code = 1;
+  bool continues = false;
   if (!Arguments(env, info, argv) || napi_get_value_int64(env, argv[0], &milliseconds) != napi_ok ||
       napi_get_value_int32(env, argv[1], &fd) != napi_ok || !Text(env, argv[2], answer) ||
       !Text(env, argv[3], line) || napi_get_value_int32(env, argv[4], &launcher) != napi_ok ||
-      napi_get_value_int32(env, argv[5], &exit_code) != napi_ok) {
+      napi_get_value_int32(env, argv[5], &exit_code) != napi_ok ||
+      napi_get_value_bool(env, argv[6], &continues) != napi_ok) {
     napi_throw_type_error(env, nullptr,
-                          "setDeadline(milliseconds, fd, answer, line, launcher, exitCode) takes integers and strings");
+                          "setDeadline(milliseconds, fd, answer, line, launcher, exitCode, continues) got a wrong type");
     return nullptr;
   }
   if (!Deadline::Get().Set(static_cast<uint64_t>(milliseconds), fd, std::move(answer), std::move(line),
-                           launcher, exit_code)) {
+                           launcher, exit_code, continues)) {
     napi_throw_error(env, nullptr, "this host starts no more threads");
   }
   return nullptr;

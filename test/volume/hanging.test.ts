@@ -1,6 +1,7 @@
 import { execFileSync, spawn } from 'node:child_process';
-import { truncateSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { once } from 'node:events';
+import { readFileSync, truncateSync, writeFileSync } from 'node:fs';
+import { basename, join } from 'node:path';
 import { expect, it } from 'vitest';
 import { entryFile } from '../support/installation.ts';
 import { imageOf, VolumeHost } from '../support/volume-host.ts';
@@ -108,4 +109,33 @@ it('Datapath.detach does not hang with the storage, and the disk is let go once 
     expect((again as CallFailed).params[0]).toMatch(/^(VolumeInUse|DeviceInUse)$/);
   }
   await disks('Datapath.detach', { uri, domain: '2' });
+});
+
+it('Datapath.detach answers while no process can open the device, and releases the disk later', async () => {
+  using host = new VolumeHost();
+  const storage = mountHanging(host);
+  await host.makeSr({ 'image-format': 'raw' });
+  const volume = await host.makeVolume();
+  const disk = { uri: volume.uri[0] ?? '', domain: '1' };
+  await datapathCaller('raw+file', host.environment)('Datapath.activate', disk);
+  const findLoop = (): string =>
+    execFileSync('losetup', ['-n', '-O', 'NAME', '-j', imageOf(volume)], { encoding: 'utf8' }).trim();
+  const loop = findLoop();
+  const patiently = { timeout: 120_000 };
+  storage.hang();
+  const writer = spawn('dd', ['if=/dev/zero', `of=${loop}`, 'bs=4096', 'count=1', 'oflag=direct']);
+  await expect
+    .poll(() => readFileSync(`/sys/block/${basename(loop)}/inflight`, 'utf8'), patiently)
+    .toMatch(/1\n/);
+  // This waits for the write under a lock of the device. So does sync(2), which would also wait for the devices of other tests.
+  const blocker = spawn('losetup', ['--direct-io=off', loop]);
+  const ended = Promise.all([once(writer, 'close'), once(blocker, 'close')]);
+  await expect.poll(() => readFileSync(`/proc/${blocker.pid}/stat`, 'utf8'), patiently).toContain(') D ');
+  const hasty = datapathCaller('raw+file', { ...host.environment, GFS2_SR_DEADLINE_MS: '5000' });
+  await hasty('Datapath.detach', disk).finally(storage.goOn);
+  await ended;
+  await expect.poll(findLoop, patiently).toBe('');
+  const disks = datapathCaller('raw+file', host.environment);
+  await disks('Datapath.activate', { ...disk, domain: '2' });
+  await disks('Datapath.deactivate', { ...disk, domain: '2' });
 });
