@@ -22,6 +22,7 @@ import { listLostDisks } from '../schemes/lost-disks.ts';
 import { listClosing } from './closing.ts';
 import { isCurrentFile, noteGeneration, openWatchFile, watchPaths } from './paths.ts';
 import { letRequestsPass, pauseDisk, resumeIdleDisk, serveIdleDisk } from './pause.ts';
+import { rest } from './processor-share.ts';
 import { freeSpaceReader } from './read-space.ts';
 import { followCacheBudget } from './share-caches.ts';
 import { arrayThresholds, pauseThresholds, type Space, untilNextCheck } from './thresholds.ts';
@@ -80,7 +81,7 @@ async function main(): Promise<void> {
     else if (!isCurrentFile(own, watcher)) return;
     else if (performance.now() - needed >= idleTimeout && stopIfUnneeded(own)) return;
     hasNewDisks = false;
-    await sleep(listEvery);
+    await rest(listEvery);
   }
 }
 
@@ -151,7 +152,7 @@ function list(): void {
 /** Lets a paused disk be unplugged. */
 async function serveClosingDisks(): Promise<never> {
   for (;;) {
-    await sleep(listEvery);
+    await rest(listEvery);
     try {
       const paused = [...disks.values()].filter((disk) => disk.isPaused());
       if (paused.length > 0) await Promise.all((await listClosing(paused)).map(letRequestsPass));
@@ -207,7 +208,7 @@ async function watchFolder(folder: string): Promise<void> {
     } catch (error) {
       log('error', `the watcher of free space cannot check the disks in ${folder}: ${String(error)}`);
     }
-    await sleep(wait);
+    await rest(wait);
   }
   watched.delete(folder);
 }
