@@ -2,6 +2,7 @@ import { strict as assert } from 'node:assert';
 import type { LunName } from '../lab/target.ts';
 import { blockSize } from './on-host/blocks.ts';
 import type { Scenario } from './scenario.ts';
+import { eventually } from './support/eventually.ts';
 import { callDies, commandDies, imageFaultPoints, putFaultPoints } from './support/fault-points.ts';
 import type { Host } from './support/host.ts';
 import type { Volume } from './support/smapi.ts';
@@ -59,6 +60,13 @@ export const fastDisks: Scenario = {
     });
     await step('a new fast disk', () => expectInKernel(written));
     await step('growth, in the kernel and with a snapshot', () => grow(written, raw.resize));
+    await step('a clone, and a return that takes too long', () => cloneAndReturnLate(written));
+    await step('a mirror, as for a move to another SR', async () => {
+      const found = await mirror(written);
+      written = await start(host(1), sr, named, written.writer);
+      await collect(written);
+      return found;
+    });
     for (let round = 0; round < rounds; round++) {
       const pick = (points: readonly string[]): string => points[round % points.length] ?? '';
       const other = host(2 - (round % 2));
@@ -133,6 +141,43 @@ async function backUp(written: Written, other: Host): Promise<void> {
   await destroySnapshots(written);
 }
 
+async function cloneAndReturnLate(written: Written): Promise<string> {
+  const { host, sr, named, writer } = written;
+  const { stamp, count } = writer;
+  const clone = await activate(host, await host.call('Volume.clone', named));
+  const found = await checkBlocks(host, clone.device, { stamp, room, count });
+  await clone.deactivate();
+  await destroySnapshots(written);
+  await host.exec(['env', 'GFS2_SR_RETURN_MS=1', 'gfs2-sr', 'gc', 'run', sr.uuid], { timeout: 600_000 });
+  await writer.more(2, 120);
+  assert.match(await below(written), /^nbd\d+$/);
+  await collect(written);
+  return `in the clone, ${found}; the disk returns at the next pass`;
+}
+
+/** Mirrors the disk into a thin one, and stops both. The calls keep the URI that the disk had before. */
+async function mirror(written: Written): Promise<string> {
+  const { host, sr, named, disk, writer } = written;
+  const source = await host.call('Volume.stat', named);
+  const { key } = await createVolume(host, sr, 'the mirror', Number(source.virtual_size >> 20n));
+  await host.exec(['gfs2-sr', 'volume', 'convert', key, '--to', 'thin'], { timeout: 300_000 });
+  const target = await activate(host, await host.call('Volume.stat', { ...named, key }));
+  const raw = { scheme: 'raw+file' };
+  const request = { uri: source.uri[0] ?? '', domain: guest, remote: target.server ?? '' };
+  const operation = await host.call('Data.mirror', request, raw);
+  await eventually('the mirror', { within: 300 }, async () =>
+    assert((await host.call('Data.stat', { operation }, raw)).complete),
+  );
+  await writer.more(4, 120);
+  await writer.stop();
+  await disk.deactivate();
+  await host.call('Data.destroy', { operation }, raw);
+  const found = await checkBlocks(host, target.device, writer);
+  await target.deactivate();
+  await host.call('Volume.destroy', { ...named, key });
+  return `in the mirror, ${found}`;
+}
+
 async function destroySnapshots({ host, named: { sr, key } }: Written): Promise<void> {
   for (const each of await host.call('SR.ls', { sr }))
     if (each.key !== key) await host.call('Volume.destroy', { sr, key: each.key });
@@ -164,7 +209,7 @@ async function grow(written: Written, points: readonly string[]): Promise<string
   return `${size} bytes; the longest write took ${longestGap(writer).toFixed(1)} s`;
 }
 
-/** The device below the one that the guest has open. */
+/** The devices below the one that the guest has open. A second loop device takes the flushes for a LUN with a write cache. */
 async function below({ host, disk }: Written): Promise<string> {
   return (await host.sh('ls "/sys/block/$(basename "$(readlink -f "$1")")/slaves"', [disk.device])).trim();
 }
@@ -173,7 +218,7 @@ async function expectInKernel(written: Written): Promise<string> {
   const { host, sr, named, disk } = written;
   const volume: Volume = await host.call('Volume.stat', named);
   assert.match(volume.uri[0] ?? '', /^raw\+file:/);
-  assert.match(await below(written), /^loop\d+$/);
+  assert.match(await below(written), /^loop\d+(\s+loop\d+)?$/);
   const script = [
     'blkdiscard -o $((15 << 20)) -l $((1 << 20)) "$1" 2>/dev/null && echo "a discard has passed"',
     'ls /run/gfs2-iscsi-sr/disk 2>/dev/null || true',

@@ -48,6 +48,8 @@ export interface Backend {
   readonly implementations: readonly (readonly [tag: string, value: Configuration])[];
 }
 
+type Operation = readonly [kind: string, id: string];
+
 interface OnSr {
   readonly sr: string;
 }
@@ -98,6 +100,9 @@ export interface Calls {
   'Datapath.deactivate': [OnDisk, null];
   'Datapath.detach': [OnDisk, null];
   'Datapath.close': [{ uri: string }, null];
+  'Data.mirror': [OnDisk & { remote: string }, Operation];
+  'Data.stat': [{ operation: Operation }, { failed: boolean; complete: boolean }];
+  'Data.destroy': [{ operation: Operation }, null];
 }
 
 export type CallName = keyof Calls;
