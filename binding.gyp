@@ -90,6 +90,7 @@
         "datapath/preloaded/early-release.cc",
         "datapath/preloaded/hang-up.cc",
         "datapath/preloaded/native-io.cc",
+        "datapath/preloaded/own-wake-ups.cc",
         "datapath/preloaded/silent-servers.cc",
         "datapath/preloaded/waiting.cc"
       ],

@@ -6,6 +6,7 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
+#include "own-wake-ups.h"
 #include "waiting.h"
 
 namespace {
@@ -71,6 +72,7 @@ EXPORT int fallocate64(int descriptor, int mode, off64_t offset, off64_t length)
 // the host's tapdisks would wait, too. Instead it fails with EAGAIN, and tapdisk tries again a second later.
 // Only tapdisk's images are open for direct I/O, its logs are not.
 EXPORT ssize_t write(int descriptor, const void* buffer, size_t length) {
+  if (KeepOwnWakeUp(descriptor, buffer, length)) return static_cast<ssize_t>(length);
   const ssize_t result = syscall(SYS_write, descriptor, buffer, length);
   if (result == static_cast<ssize_t>(length)) return result;
   const int error = errno;

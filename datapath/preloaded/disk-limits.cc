@@ -15,6 +15,8 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "own-wake-ups.h"
+
 namespace {
 
 // The header of a request (doc/proto.md of NBD). QEMU reads each header by a call of its own.
@@ -160,7 +162,7 @@ extern "C" __attribute__((visibility("default"))) int ppoll(pollfd* descriptors,
   const int64_t left = state.held_count == 0 ? 0 : state.held_until - Now();
   if (left <= 0) {
     state.held_count = 0;
-    return static_cast<int>(syscall(SYS_ppoll, descriptors, count, timeout ? &time : nullptr, signals, _NSIG / 8));
+    return PollWithOwnWakeUps(descriptors, count, timeout ? &time : nullptr, signals);
   }
   if (timeout == nullptr || time.tv_sec > 0 || time.tv_nsec > left) time = {0, left};
   pollfd* hidden[kClients];
@@ -170,7 +172,7 @@ extern "C" __attribute__((visibility("default"))) int ppoll(pollfd* descriptors,
     each->events &= ~POLLIN;
     hidden[hidden_count++] = each;
   }
-  const long result = syscall(SYS_ppoll, descriptors, count, &time, signals, _NSIG / 8);
+  const int result = PollWithOwnWakeUps(descriptors, count, &time, signals);
   while (hidden_count > 0) hidden[--hidden_count]->events |= POLLIN;
-  return static_cast<int>(result);
+  return result;
 }

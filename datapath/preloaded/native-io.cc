@@ -16,6 +16,7 @@
 
 #include <atomic>
 
+#include "own-wake-ups.h"
 #include "waiting.h"
 
 namespace {
@@ -203,7 +204,7 @@ EXPORT int io_destroy(void* context) {
 }
 
 EXPORT ssize_t read(int descriptor, void* buffer, size_t length) {
-  const ssize_t answer = syscall(SYS_read, descriptor, buffer, length);
+  const ssize_t answer = TakeOwnWakeUp(descriptor, buffer, length) ? 8 : syscall(SYS_read, descriptor, buffer, length);
   for (Queue* queue = queues; queue != nullptr; queue = queue->next) {
     if (queue->signal != descriptor || answer <= 0) continue;
     Collect(*queue);

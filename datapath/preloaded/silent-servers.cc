@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "disk-limits.h"
+#include "own-wake-ups.h"
 #include "waiting.h"
 
 namespace {
@@ -121,5 +122,6 @@ EXPORT int close(int descriptor) {
     server.is_used = false;
     __atomic_sub_fetch(&count, 1, __ATOMIC_RELAXED);
   });
+  ForgetWakeUps(descriptor);
   return static_cast<int>(syscall(SYS_close, descriptor));
 }

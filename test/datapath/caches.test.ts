@@ -1,4 +1,4 @@
-/** The tables of a running disk cost bounded memory, and few writes. */
+/** A running disk costs bounded memory, few writes of tables, and few system calls. */
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
@@ -38,6 +38,17 @@ it.each(['qcow2', 'raw'])(
     expect(each).toBeLessThanOrEqual(12 * KiB);
   },
 );
+
+it('a disk serves reads without waking itself through the kernel', async () => {
+  const { host, guests } = sr;
+  await host.makeSr();
+  const volume = await host.makeVolume(BigInt(64 * MiB));
+  await guests.start(volume);
+  const socket = await guests.socket(volume);
+  const before = counter('io', 'syscw');
+  sweep(socket, 2000 * 4 * KiB, 4 * KiB, '-d', '1');
+  expect(counter('io', 'syscw') - before).toBeLessThan(200);
+});
 
 it('a disk of 256 GiB with 29 snapshots takes less than 64 MiB', long, async () => {
   const { host, guests } = sr;
