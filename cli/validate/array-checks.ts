@@ -44,7 +44,7 @@ export async function checkCache(path: LunPath, mayFlush: boolean): Promise<read
     ];
   return [
     warning(
-      'The LUN has a write cache. Flushes of qcow2 disks reach it, but those of raw and vhd disks do not.',
+      'The LUN has a write cache. Flushes of vhd disks do not reach it. With sectors of 4 KiB, neither do those of raw disks.',
       'Use qcow2, which is the default, or switch the cache off unless a battery protects it.',
     ),
   ];

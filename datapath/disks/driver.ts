@@ -83,8 +83,8 @@ export interface DiskDriver<R extends ActivationRecord, Server> {
   readonly isSharable: boolean;
   /** Set if the volumes of SRs are disks of this scheme. */
   readonly servesVolumes?: true;
-  /** Set if a guest's flush of an image on gfs2 does not reach the array. */
-  readonly dropsFlushes?: true;
+  /** Whether a guest's flush of an image on gfs2 misses the array. */
+  dropsFlushes?(record: R): boolean;
   /** Set if a disk keeps to the limits of its URI; see limits.ts. */
   readonly hasLimits?: true;
   /** Absent if disks cannot be paused. Their guests then get errors when the storage is full. */

@@ -14,16 +14,13 @@ import { PluginError } from '../../src/smapi/errors.ts';
 import { waitUntil } from '../../src/wait.ts';
 import { describeHolders } from '../block-device/holders.ts';
 import { mapAbove } from '../map/map.ts';
-import { freeLoop, loopPath, openLoop } from './control.ts';
+import { loopPath, openLoop, takeFreeLoop } from './control.ts';
 import { type LoopStatus, loopFlags, loopIoctls, loopRequests } from './ioctls.ts';
 
-const { EBUSY, EINVAL, ENOTTY, ENXIO } = constants.errno;
+const { EINVAL, ENOTTY, ENXIO } = constants.errno;
 
 /** The block size that guests see. If the storage has larger blocks, the kernel uses its page cache. */
 const blockSize = 512;
-
-/** How often to try another device after other processes took the chosen one. */
-const maxAttempts = 256;
 
 /** A loop device that serves one of our files. */
 export interface LoopBinding {
@@ -63,27 +60,12 @@ export async function bindLoop(
   readOnly: boolean,
   onChosen: (number: number) => void,
 ): Promise<number> {
-  for (let attempt = 0; attempt < maxAttempts; attempt += 1) {
-    const number = freeLoop();
+  const bound = await takeFreeLoop((number) => {
     onChosen(number);
-    const result = tryBind(number, image, name, readOnly);
-    if (result === 0) {
-      await dropPartitions(number);
-      return number;
-    }
-    if (result !== -EBUSY) {
-      throw new PluginError(
-        'LoopFailed',
-        `The kernel did not bind ${loopPath(number)} to the image (errno ${-result}).`,
-      );
-    }
-    // Another process took the device. The random delay keeps two calls from colliding again and again.
-    await sleep(Math.random() * 4);
-  }
-  throw new PluginError(
-    'NoFreeLoop',
-    `Other processes took ${maxAttempts} free loop devices first; try again.`,
-  );
+    return tryBind(number, image, name, readOnly);
+  });
+  await dropPartitions(bound);
+  return bound;
 }
 
 /**

@@ -2,11 +2,15 @@
 
 import { closeSync, existsSync, openSync } from 'node:fs';
 import { constants } from 'node:os';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { PluginError } from '../../src/smapi/errors.ts';
 import { messageOf } from '../../src/text/error-message.ts';
 import { loopIoctls, loopRequests } from './ioctls.ts';
 
 const control = '/dev/loop-control';
+
+/** How often to try another device after other processes took the chosen one. */
+const maxAttempts = 256;
 
 /**
  * Makes sure that the kernel has loop devices, and loads their module if necessary.
@@ -43,6 +47,32 @@ export function freeLoop(): number {
   } finally {
     closeSync(fd);
   }
+}
+
+/**
+ * Binds a free device, and returns its number.
+ *
+ * @param bind answers 0 or a negative errno.
+ * @throws PluginError `LoopFailed`, `NoFreeLoop`.
+ */
+export async function takeFreeLoop(bind: (number: number) => number): Promise<number> {
+  for (let attempt = 0; attempt < maxAttempts; attempt += 1) {
+    const number = freeLoop();
+    const result = bind(number);
+    if (result === 0) return number;
+    if (result !== -constants.errno.EBUSY) {
+      throw new PluginError(
+        'LoopFailed',
+        `The kernel did not bind ${loopPath(number)} to the image (errno ${-result}).`,
+      );
+    }
+    // Another process took the device. The random delay keeps two calls from colliding again and again.
+    await sleep(Math.random() * 4);
+  }
+  throw new PluginError(
+    'NoFreeLoop',
+    `Other processes took ${maxAttempts} free loop devices first; try again.`,
+  );
 }
 
 /** Opens a loop device by its number. The caller closes it. */

@@ -18,6 +18,8 @@ interface LoopIoctls {
   /** LOOP_CONFIGURE, since Linux 5.8. */
   configure(loop: number, image: number, name: string, blockSize: number, flags: number): number;
   setStatus(loop: number, name: string, flags: number, keySize: number): number;
+  /** Binds a device without sectors, which clears itself when its last user closes it. */
+  bindEmpty(loop: number, file: number, name: string): number;
   getStatus(loop: number): LoopStatus | number;
   makeNode(path: string, minor: number): number;
 }

@@ -4,8 +4,17 @@ import { isPreallocated } from '../../formats/raw/preallocation.ts';
 import { isBefore } from '../../src/kernel-version.ts';
 import { readText } from '../../src/proc.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
-import { createMap, type FoundMap, type LowerDevice, loadMap, mapAbove, resumeMap } from '../map/map.ts';
+import {
+  createMap,
+  devicesBelow,
+  type FoundMap,
+  type LowerDevice,
+  loadMap,
+  mapAbove,
+  resumeMap,
+} from '../map/map.ts';
 import { loopPath, openLoop } from './control.ts';
+import { flushDeviceFor } from './flush-device.ts';
 import { loopIoctls } from './ioctls.ts';
 
 /** A bound loop device, and its image. */
@@ -24,14 +33,16 @@ const hasLoopKeys = isBefore(5, 16);
  */
 export async function createLoopMap(map: string, bound: BoundLoop): Promise<void> {
   refuseDiscardsBelow(bound);
-  await createMap(map, asLower(bound), false);
+  using flushes = await flushDeviceFor(bound.path);
+  await createMap(map, { ...asLower(bound), flushes }, false);
   refuseDiscardsAbove(bound);
 }
 
 /** Leads a map to a loop device with its present size, and resumes the map. Safe to repeat. */
 export async function leadToLoop(map: string, bound: BoundLoop): Promise<void> {
   refuseDiscardsBelow(bound);
-  await loadMap(map, asLower(bound));
+  using flushes = await flushDeviceFor(bound.path);
+  await loadMap(map, { ...asLower(bound), flushes });
   await resumeMap(map);
   refuseDiscardsAbove(bound);
 }
@@ -40,6 +51,13 @@ export async function leadToLoop(map: string, bound: BoundLoop): Promise<void> {
 export function findLoopMap(loop: number): FoundMap | undefined {
   const map = mapAbove(`loop${loop}`);
   return map !== undefined && sizeOf(map.node) > 0 ? map : undefined;
+}
+
+/** Whether a disk's flushes reach the LUN after its data. Without direct I/O, both travel at the same time. */
+export function flushesLun(loop: number): boolean {
+  const map = findLoopMap(loop);
+  if (map === undefined || readText(`/sys/block/loop${loop}/loop/dio`) !== '1') return false;
+  return devicesBelow(map.name, map.node).some((name) => name.startsWith('loop') && sizeOf(name) === 0);
 }
 
 /** The bytes of a device such as `loop3`. */

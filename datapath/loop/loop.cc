@@ -5,6 +5,7 @@
 //   control(fd, request, argument) -> the ioctl's result; for requests that take an integer
 //   configure(loop, image, name, blockSize, flags) -> 0; LOOP_CONFIGURE, since Linux 5.8
 //   setStatus(loop, name, flags, keySize) -> 0; LOOP_SET_STATUS64
+//   bindEmpty(loop, file, name) -> 0; a device without sectors, which clears itself with its last user
 //   getStatus(loop) -> { device, inode, flags, name } of what the loop device is bound to
 //   makeNode(path, minor) -> 0; mknod(2) of a loop device's node
 #include <errno.h>
@@ -15,6 +16,7 @@
 #include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
+#include <unistd.h>
 
 #include <initializer_list>
 #include <string>
@@ -22,6 +24,7 @@
 namespace {
 
 constexpr size_t kMaxArguments = 5;
+constexpr __u64 kBehindAnyEnd = 1ULL << 62;
 
 // The arguments of one call. `ok_` becomes false at the first one that is missing or has a wrong type.
 class Arguments {
@@ -117,6 +120,26 @@ napi_value SetStatus(napi_env env, napi_callback_info info) {
   return Integer(env, Ioctl(loop, LOOP_SET_STATUS64, &information));
 }
 
+napi_value BindEmpty(napi_env env, napi_callback_info info) {
+  Arguments arguments(env, info);
+  const int64_t loop = arguments.Integer(0);
+  loop_config configuration = {};
+  configuration.fd = static_cast<__u32>(arguments.Integer(1));
+  configuration.info = Information(arguments.Text(2), LO_FLAGS_AUTOCLEAR);
+  configuration.info.lo_offset = kBehindAnyEnd;
+  if (!arguments.Check("bindEmpty(loop, file, name) takes two integers and a string")) return nullptr;
+  int64_t result = Ioctl(loop, LOOP_CONFIGURE, &configuration);
+  if (result != -EINVAL && result != -ENOTTY) return Integer(env, result);
+  result = Ioctl(loop, LOOP_SET_FD, static_cast<unsigned long>(configuration.fd));
+  if (result < 0) return Integer(env, result);
+  // The kernel refuses a new offset while udev reads the device.
+  for (int attempt = 0; (result = Ioctl(loop, LOOP_SET_STATUS64, &configuration.info)) == -EAGAIN && attempt < 500; ++attempt) {
+    usleep(10'000);
+  }
+  if (result < 0) Ioctl(loop, LOOP_CLR_FD, 0UL);
+  return Integer(env, result);
+}
+
 napi_value GetStatus(napi_env env, napi_callback_info info) {
   Arguments arguments(env, info);
   const int64_t loop = arguments.Integer(0);
@@ -163,6 +186,7 @@ NAPI_MODULE_INIT() {
   for (const Function& each : std::initializer_list<Function>{{"control", Control},
                                                               {"configure", Configure},
                                                               {"setStatus", SetStatus},
+                                                              {"bindEmpty", BindEmpty},
                                                               {"getStatus", GetStatus},
                                                               {"makeNode", MakeNode}}) {
     napi_value function;

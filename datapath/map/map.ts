@@ -15,6 +15,14 @@ export interface LowerDevice {
   readonly name: string;
   /** Bytes of the disk. */
   readonly size: number;
+  /** Gets each flush, too. */
+  readonly flushes?: FlushDevice | undefined;
+}
+
+/** An open device that takes only flushes. */
+export interface FlushDevice {
+  readonly name: string;
+  readonly descriptor: number;
 }
 
 /** udev's rule (packaging/carried/11-gfs2-iscsi-sr.rules) knows our maps by this. */
@@ -28,12 +36,20 @@ const timeout = 20_000;
 
 /** Whether this host can make maps. Loads the kernel's module if necessary. */
 export async function hasMaps(): Promise<boolean> {
-  if (!hasCommand('dmsetup')) return false;
-  if (hasControl()) return true;
+  return hasCommand('dmsetup') && (await loadModule('dm_mod', hasControl));
+}
+
+/** Whether maps can send their flushes to a second device. Loads the kernel's module if necessary. */
+export async function canCopyFlushes(): Promise<boolean> {
+  return await loadModule('dm_delay', () => existsSync('/sys/module/dm_delay'));
+}
+
+async function loadModule(name: string, isLoaded: () => boolean): Promise<boolean> {
+  if (isLoaded()) return true;
   if (!existsSync(`/lib/modules/${release()}`)) return false;
   const { run } = await import('../../src/commands/run.ts');
-  await run('modprobe', ['dm_mod'], { expect: [0, 1] });
-  return hasControl();
+  await run('modprobe', [name], { expect: [0, 1] });
+  return isLoaded();
 }
 
 function hasControl(): boolean {
@@ -91,15 +107,7 @@ export function devicesBelow(name: string, known?: string): readonly string[] {
  * @throws CommandError with the words of dmsetup, as all functions below.
  */
 export async function createMap(name: string, device: LowerDevice, readOnly: boolean): Promise<void> {
-  await dmsetup(
-    'create',
-    name,
-    ...(readOnly ? ['--readonly'] : []),
-    '--uuid',
-    privateUuid(name),
-    '--table',
-    table(device),
-  );
+  await setTable(device, 'create', name, ...(readOnly ? ['--readonly'] : []), '--uuid', privateUuid(name));
 }
 
 /** Suspends new requests to a map, and waits for the running ones. */
@@ -111,7 +119,7 @@ export async function suspendMap(name: string): Promise<void> {
 
 /** Loads another device into a map. The map uses that device, and its size, from the next resume on. */
 export async function loadMap(name: string, device: LowerDevice): Promise<void> {
-  await dmsetup('load', name, '--table', table(device));
+  await setTable(device, 'load', name);
 }
 
 /** Discards a loaded device before it is used. */
@@ -153,8 +161,26 @@ export async function removeUnusedMap(name: string): Promise<boolean> {
   }
 }
 
-function table(device: LowerDevice): string {
-  return `0 ${device.size / 512} linear /dev/${device.name} 0`;
+/**
+ * Each line of a table gets every flush. Only the target `delay` has a device for flushes alone, so it serves the disk's last block, without
+ * any delay (Documentation/device-mapper/delay.txt of Linux).
+ */
+async function setTable(
+  { name, size, flushes }: LowerDevice,
+  command: string,
+  ...args: readonly string[]
+): Promise<void> {
+  const sectors = size / 512;
+  const last = Math.floor((sectors - 1) / 8) * 8;
+  if (flushes === undefined || last <= 0) {
+    await dmsetup(command, ...args, '--table', `0 ${sectors} linear /dev/${name} 0`);
+    return;
+  }
+  const data = `/dev/${name} ${last} 0`;
+  // --table takes only one line.
+  const input = `0 ${last} linear /dev/${name} 0\n${last} ${sectors - last} delay ${data} ${data} /dev/${flushes.name} 0 0\n`;
+  const { run } = await import('../../src/commands/run.ts');
+  await run('dmsetup', [command, ...args], { timeout, input, inherit: [flushes.descriptor] });
 }
 
 async function dmsetup(command: string, ...args: readonly string[]): Promise<string> {

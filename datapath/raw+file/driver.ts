@@ -28,7 +28,14 @@ import {
   unbindLoop,
 } from '../loop/binding.ts';
 import { loadLoopModule, loopPath } from '../loop/control.ts';
-import { createLoopMap, findLoopMap, leadToLoop, refuseDiscardsAbove, sizeOf } from '../loop/loop-map.ts';
+import {
+  createLoopMap,
+  findLoopMap,
+  flushesLun,
+  leadToLoop,
+  refuseDiscardsAbove,
+  sizeOf,
+} from '../loop/loop-map.ts';
 import { hasMaps, mapAbove, mapDevice, newMapName, removeMapWhenClosed } from '../map/map.ts';
 
 /**
@@ -46,7 +53,7 @@ export const rawFileDriver: DiskDriver<LoopRecord, LoopBinding> = {
   isRecord: (record): record is LoopRecord => Number.isSafeInteger((record as Partial<LoopRecord>).loop),
   isSharable: true,
   servesVolumes: true,
-  dropsFlushes: true,
+  dropsFlushes: ({ loop }) => !flushesLun(loop),
   async check({ path }) {
     checkImage(path, 'raw');
     await loadLoopModule();

@@ -52,7 +52,7 @@ function listUsed<R extends ActivationRecord, Server>({
         domains,
         limits,
         meters: metersOf(record),
-        dropsFlushes: dropsFlushes === true,
+        dropsFlushes: dropsFlushes?.(record) === true,
       };
     });
 }

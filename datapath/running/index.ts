@@ -37,6 +37,7 @@ export {
   type WrittenDisk,
 } from '../free-space/written-disks.ts';
 export { type Damage, forgetDamage, isDamage, listNotedDamage, noteDamage } from '../images/damage.ts';
+export { removeFlushDevices } from '../loop/flush-device.ts';
 export { type LostDisk, listLostDisks } from '../schemes/lost-disks.ts';
 export { type ActiveDisk, listActiveDisks } from './active-disks.ts';
 export { listDamagedDisks } from './damaged-disks.ts';

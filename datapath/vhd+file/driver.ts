@@ -64,7 +64,7 @@ export const vhdFileDriver: DiskDriver<TapdiskRecord, TapdiskServer> = {
   isRecord: (record): record is TapdiskRecord => (record as Partial<TapdiskRecord>).scheme === 'vhd+file',
   isSharable: false,
   servesVolumes: true,
-  dropsFlushes: true,
+  dropsFlushes: () => true,
   pausing: {
     isPaused: (key, { tapdisk }) => tapdisk !== undefined && isPausedForSpace(key, tapdisk),
     pause: async (key, { path, tapdisk }) =>

@@ -20,5 +20,5 @@ export function describeDroppedFlushes(
   const cache = readText(`${hostPaths.sys}/dev/block/${mount.device}/queue/write_cache`);
   if (cache === 'write through') return undefined;
   const more = others.length === 0 ? '' : ` and ${others.length} more`;
-  return `The LUN ${cache === undefined ? 'may have' : 'has'} a write cache, and flushes of raw and vhd disks do not reach it (${basename(first.path)}${more}). A power cut of the array can lose their data, unless a battery protects that cache. Switch the LUN's write cache off on the array (WCE=0; emulate_write_cache in LIO; sync=always in ZFS), or move the disks to an SR with image-format=qcow2.`;
+  return `The LUN ${cache === undefined ? 'may have' : 'has'} a write cache, and flushes of some disks do not reach it (${basename(first.path)}${more}). A power cut of the array can lose their data, unless a battery protects that cache. Switch the LUN's write cache off on the array (WCE=0; emulate_write_cache in LIO; sync=always in ZFS), or move the disks to an SR with image-format=qcow2. If a raw disk was started by an earlier version, or before the cache was on, migrate its VM.`;
 }

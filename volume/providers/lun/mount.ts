@@ -2,6 +2,7 @@
 import { existsSync, mkdirSync, readFileSync, rmdirSync } from 'node:fs';
 import { release } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { removeFlushDevices } from '../../../datapath/running/index.ts';
 import { readDevice } from '../../../scsi/disks/device-io.ts';
 import { hostPaths } from '../../../src/host-paths.ts';
 import { makeHostFolder } from '../../../src/own-folder.ts';
@@ -119,7 +120,11 @@ export async function explainWait(lockTable: string): Promise<string | undefined
  */
 export async function unmountSr(uuid: string): Promise<void> {
   const path = mountPath(uuid);
-  if (findMount(path) !== undefined) await unmount(uuid, path);
+  const mount = findMount(path);
+  if (mount !== undefined) {
+    removeFlushDevices(mount);
+    await unmount(uuid, path);
+  }
   if (existsSync(path) && findMount(path) === undefined) rmdirSync(path);
 }
 

@@ -1,0 +1,75 @@
+/**
+ * The way of a raw disk's flushes to the LUN. gfs2 flushes its device only with its journal, so the disk's map must do that. A map cannot
+ * open a mounted device, but a loop device can. That one has no sectors, so it passes on nothing but flushes.
+ */
+import { closeSync, openSync } from 'node:fs';
+import { basename } from 'node:path';
+import { type Mount, mountOf } from '../../src/mounts.ts';
+import { linkTarget, listFolder, readText } from '../../src/proc.ts';
+import { PluginError } from '../../src/smapi/errors.ts';
+import { canCopyFlushes, type FlushDevice } from '../map/map.ts';
+import { loopPath, openLoop, takeFreeLoop } from './control.ts';
+import { loopIoctls, loopRequests } from './ioctls.ts';
+
+/**
+ * Makes a flush device for an image. Undefined if its storage needs none, or if the host's maps cannot use one.
+ *
+ * @throws as takeFreeLoop.
+ */
+export async function flushDeviceFor(image: string): Promise<(FlushDevice & Disposable) | undefined> {
+  const mount = mountOf(image);
+  if (mount?.type !== 'gfs2') return undefined;
+  if (readText(`/sys/dev/block/${mount.device}/queue/write_cache`) === 'write through') return undefined;
+  return (await canCopyFlushes()) ? await openFlushDevice(nodeOf(mount)) : undefined;
+}
+
+/** Makes a flush device for a block device. It disappears with its last user, which is this process or a map. */
+export async function openFlushDevice(node: string): Promise<FlushDevice & Disposable> {
+  // The kernel sends no flushes to a read-only loop device.
+  const target = openSync(node, 'r+');
+  let descriptor = -1;
+  try {
+    const number = await takeFreeLoop((free) => {
+      descriptor = openLoop(free, 'r+');
+      const result = loopIoctls().bindEmpty(descriptor, target, 'gfs2-sr:flushes');
+      if (result < 0) closeSync(descriptor);
+      return result;
+    });
+    return { name: `loop${number}`, descriptor, [Symbol.dispose]: () => closeSync(descriptor) };
+  } finally {
+    closeSync(target);
+  }
+}
+
+/**
+ * Removes the unused flush devices of a mount. Before Linux 5.8, a call that dies between the two steps of a bind leaves one.
+ *
+ * @throws PluginError `LoopFailed`.
+ */
+export function removeFlushDevices(mount: Pick<Mount, 'device'>): void {
+  const node = nodeOf(mount);
+  const isOrphaned = (name: string): boolean =>
+    readText(`/sys/block/${name}/loop/backing_file`) === node &&
+    readText(`/sys/block/${name}/loop/autoclear`) === '0';
+  for (const name of listFolder('/sys/block').filter(isOrphaned)) {
+    const number = Number(name.slice('loop'.length));
+    const device = openLoop(number, 'r');
+    try {
+      const status = loopIoctls().getStatus(device);
+      // A device with a name is an admin's.
+      if (typeof status === 'number' || status.name !== '' || !isOrphaned(name)) continue;
+      const result = loopIoctls().control(device, loopRequests.clearFd, 0);
+      if (result < 0)
+        throw new PluginError(
+          'LoopFailed',
+          `The kernel did not clear ${loopPath(number)} (errno ${-result}).`,
+        );
+    } finally {
+      closeSync(device);
+    }
+  }
+}
+
+function nodeOf({ device }: Pick<Mount, 'device'>): string {
+  return `/dev/${basename(linkTarget(`/sys/dev/block/${device}`) ?? device)}`;
+}
