@@ -13,19 +13,22 @@ export function clearProgress(): void {
   isShown = false;
 }
 
-export function showProgress(bytes?: number): ProgressLine {
+export function showProgress(): ProgressLine {
   const { isTTY } = process.stderr;
   if (!isTTY || process.env.TERM === 'dumb') return { report() {}, [Symbol.dispose]() {} };
-  const text = new ProgressText(bytes);
-  let done = 0;
+  const text = new ProgressText();
+  let [done, bytes] = [0, 0];
   const timer = setInterval(() => {
     clearProgress();
     // A line that wraps could not be removed.
-    process.stderr.write(text.describe(done, performance.now()).slice(0, (process.stderr.columns || 80) - 1));
+    process.stderr.write(
+      text.describe(done, performance.now(), bytes).slice(0, (process.stderr.columns || 80) - 1),
+    );
     isShown = true;
   }, interval);
   return {
-    report(now) {
+    report(now, bytesNow = 0) {
+      bytes = bytesNow;
       done = Math.min(Math.max(now || 0, 0), 1);
     },
     [Symbol.dispose]() {

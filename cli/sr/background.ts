@@ -70,13 +70,13 @@ export async function runShownTask<T>(
   }: { readonly stopped: AbortSignal; readonly terminal: Terminal; readonly bytes?: number },
   work: (progress: Progress) => Promise<T>,
 ): Promise<T> {
-  using line = terminal.showProgress(bytes);
+  using line = terminal.showProgress();
   return await runAsTask(description, ({ signal, report }) =>
     work({
       signal: AbortSignal.any([signal, stopped]),
-      report(done) {
+      report(done, bytesDone = done * (bytes ?? 0)) {
         report(done);
-        line.report(done);
+        line.report(done, bytesDone);
       },
     }),
   );

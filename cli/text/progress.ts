@@ -5,29 +5,24 @@ const [span, warmUp] = [30_000, 2_000];
 
 /** Describes the progress of long work by its recent speed. */
 export class ProgressText {
-  readonly #bytes: number | undefined;
-  #samples: { readonly at: number; readonly done: number }[] = [];
-
-  /** @param bytes of the whole work, if they are known. */
-  constructor(bytes: number | undefined) {
-    this.#bytes = bytes;
-  }
+  #samples: { readonly at: number; readonly done: number; readonly bytes: number }[] = [];
 
   /**
    * @param done from 0 to 1. It falls if more work is found.
    * @param at milliseconds.
+   * @param bytes that are done; 0 if they are unknown.
    */
-  describe(done: number, at: number): string {
+  describe(done: number, at: number, bytes = 0): string {
     this.#samples = [
       ...this.#samples.filter((sample) => at - sample.at <= span && sample.done <= done),
-      { at, done },
+      { at, done, bytes },
     ];
-    const [first = { at, done }] = this.#samples;
+    const [first = { at, done, bytes }] = this.#samples;
     const percent = `${Math.floor(done * 100)}%`;
     const speed = ((done - first.done) / (at - first.at)) * 1000;
     if (at - first.at < warmUp || speed === 0) return percent;
-    const rate =
-      this.#bytes === undefined ? [] : [`${formatSize(BigInt(Math.round(speed * this.#bytes)))}/s`];
+    const perSecond = Math.round(((bytes - first.bytes) / (at - first.at)) * 1000);
+    const rate = perSecond > 0 ? [`${formatSize(BigInt(perSecond))}/s`] : [];
     return [percent, ...rate, `${formatDuration((1 - done) / speed)} left`].join(', ');
   }
 }

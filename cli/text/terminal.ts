@@ -13,8 +13,8 @@ export interface Screen extends Disposable {
 
 /** A line that shows the progress of long work. Disposing of it removes the line. */
 export interface ProgressLine extends Disposable {
-  /** From 0 to 1. */
-  readonly report: (done: number) => void;
+  /** From 0 to 1, and in bytes if they are known. */
+  readonly report: (done: number, bytes?: number) => void;
 }
 
 /** The input and output of a command. */
@@ -29,12 +29,8 @@ export interface Terminal {
   readonly paint: (text: string, style: Style) => string;
   /** Prints a line to standard error: progress or a warning. */
   readonly note: (line: string) => void;
-  /**
-   * Shows progress, if standard error is a terminal.
-   *
-   * @param bytes of the whole work, for its rate.
-   */
-  readonly showProgress: (bytes?: number) => ProgressLine;
+  /** Shows progress, if standard error is a terminal. */
+  readonly showProgress: () => ProgressLine;
   /** Opens a full screen; undefined without a terminal. */
   readonly openScreen: (() => Screen) | undefined;
   /**

@@ -14,8 +14,8 @@ export interface TrimOptions {
   readonly signal: AbortSignal;
   /** The maximum rate in bytes per second. Undefined to let only the latency of guests limit the rate. */
   readonly rate: number | undefined;
-  /** Receives the progress, from 0 to 1. */
-  readonly onProgress: (progress: number) => void;
+  /** Receives the progress, from 0 to 1, and the discarded bytes. */
+  readonly onProgress: (progress: number, bytes: number) => void;
   /** Skips the run if a host has discarded all free space within this number of milliseconds. */
   readonly unlessWithin: number;
 }
@@ -66,7 +66,7 @@ export async function trimSr(sr: AttachedSr, options: TrimOptions): Promise<bigi
     );
     statistics = now;
     discarded += bytes;
-    onProgress(Number(offset + stepSize) / Number(device.size));
+    onProgress(Number(offset + stepSize) / Number(device.size), Number(discarded));
   }
   turn.complete();
   return discarded;

@@ -16,8 +16,8 @@ import {
 export interface Progress {
   /** Aborts when the task is cancelled. The reason is NamedError `Cancelled`. */
   readonly signal: AbortSignal;
-  /** Reports the progress, from 0 to 1. */
-  readonly report: (progress: number) => void;
+  /** Reports the progress, from 0 to 1, and the bytes that are done if they are known. */
+  readonly report: (progress: number, bytes?: number) => void;
 }
 
 /** Describes an operation in the list of tasks. */
