@@ -2,14 +2,14 @@
  * Our part of the pause of a live migration: from Datapath.deactivate to the guest's first write after
  * Datapath.activate. One host is source and target. The peer is a start and end of qemu-nbd.
  */
-import { mkdirSync, readSync, writeSync } from 'node:fs';
+import { readSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
 import { openExport } from '../datapath/nbd/open-export.ts';
 import type { CallName } from '../src/smapi/interface.ts';
 import { entryFile } from '../test/support/installation.ts';
-import { datapathCaller, volumeCaller } from '../test/support/xapi.ts';
 import { DiskPlaces, qemuImg } from './disk-places.ts';
 import { type Comparison, compare } from './measure.ts';
+import { runVolumes } from './running-volumes.ts';
 import { startQemuNbd } from './served-disks.ts';
 import { pause } from './standby.ts';
 import { timeProcess } from './whole-process.ts';
@@ -29,27 +29,8 @@ export async function benchMigration(
 ): Promise<Readonly<Record<string, Comparison>>> {
   using places = new DiskPlaces(onDisk);
   const { images, sockets, environment } = places;
-  const [volumes, disks] = [volumeCaller(environment), datapathCaller('qcow2+file', environment)];
-  const path = join(images, 'sr');
-  mkdirSync(path);
-  const configuration = await volumes('SR.create', {
-    uuid: crypto.randomUUID(),
-    configuration: { provider: 'path', path },
-    name: 'bench',
-    description: '',
-  });
-  const sr = await volumes('SR.attach', { configuration });
-  await using running = new AsyncDisposableStack();
-  const startDisk = async (): Promise<{ readonly uri: string; readonly domain: string }> => {
-    const volume = { sr, name: 'disk', description: '', size: BigInt(size), sharable: false };
-    const disk = { uri: (await volumes('Volume.create', volume)).uri[0] ?? '', domain: '1' };
-    await disks('Datapath.activate', disk);
-    running.defer(async () => void (await disks('Datapath.deactivate', disk)));
-    return disk;
-  };
-  const moved = await startDisk();
-  const { implementations } = await disks('Datapath.attach', moved);
-  const server = implementations.flatMap((each) => (each[0] === 'Nbd' ? [each[1].uri] : [])).join();
+  await using volumes = await runVolumes(places);
+  const { disk: moved, server } = await volumes.start(size);
   const migrate = async (...calls: readonly CallName[]): Promise<number> => {
     await pause();
     const request = JSON.stringify({ dbg: 'bench', ...moved });
@@ -84,7 +65,7 @@ export async function benchMigration(
         qemuImg('create', [], '-f', 'qcow2', join(images, name), String(size));
         reserved.use(await startQemuNbd(join(images, name), join(sockets, name)));
       }
-      for (; started < count; started++) await startDisk();
+      for (; started < count; started++) await volumes.start(size);
     }
     comparisons[`running disks: ${count}`] = await compare(measurements, peer, rounds);
   }

@@ -17,6 +17,7 @@ import { benchGuest, type GuestFigures } from './guest/index.ts';
 import { benchImport } from './import.ts';
 import { benchLabDisks } from './lab-disks.ts';
 import type { Comparison, RateComparison } from './measure.ts';
+import { benchMemory } from './memory.ts';
 import { benchMerge } from './merge.ts';
 import { benchMigration } from './migration.ts';
 import { benchMirror } from './mirror.ts';
@@ -69,6 +70,13 @@ const benchmarks: Readonly<Record<string, () => Promise<void>>> = {
     );
   },
   migration: async () => keep('migration', await benchMigration(size === 'full' ? 40 : 8, [1, 100], onDisk)),
+  memory: async () => {
+    const memory = await benchMemory(size === 'full' ? 100 : 10, onDisk);
+    keep('memory', {}, memory);
+    process.stdout.write(
+      `\n${memory.disks} disks take ${memory.idle} MiB idle, and ${memory.busy} MiB busy\n`,
+    );
+  },
   stall: async () => {
     const stall = await benchStall(size === 'full' ? 15 : 3, onDisk);
     if (stall === undefined) process.stdout.write('\nstall: no tap-ctl and vhd-util here to compare with\n');
