@@ -1,4 +1,4 @@
-/** An SR in a folder, whose qcow2 volumes run until it is disposed of. */
+/** Makes an SR in a folder, and runs qcow2 volumes on it. Disposal stops them. */
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { datapathCaller, volumeCaller } from '../test/support/xapi.ts';
