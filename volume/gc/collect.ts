@@ -61,8 +61,8 @@ export async function collect(sr: AttachedSr, options: MergeOptions): Promise<Co
   await recoverAll(sr);
   await followLimits(sr);
   const task = new CoalescingTask(sr.uuid);
-  const onProgress = (progress: number): void => {
-    options.onProgress(progress);
+  const onProgress = (progress: number, bytes?: number): void => {
+    options.onProgress(progress, bytes);
     task.report(progress);
   };
   const merged = await mergeAll(sr, { ...options, onProgress }).catch(async (error: unknown) => {
@@ -83,6 +83,7 @@ async function mergeAll(sr: AttachedSr, options: MergeOptions): Promise<Omit<Col
   const counts = { merged: 0, busy: 0, gone: 0, 'no-space': 0, 'gave-way': 0 };
   const failures = new Map<string, string>();
   const order = new Order(sr.path);
+  let copied = 0;
   for (;;) {
     options.signal.throwIfAborted();
     const work = await readCatalog(sr, ({ database }) => listWork(database, sr.path));
@@ -90,10 +91,12 @@ async function mergeAll(sr: AttachedSr, options: MergeOptions): Promise<Omit<Col
     const [step] = steps;
     if (step === undefined) return { ...counts, failures };
     order.noteTried(step);
-    const done = counts.merged;
-    // Only the number of remaining merges is known, not their size.
-    const onProgress = (progress: number): void =>
-      options.onProgress((done + progress) / (done + steps.length));
+    const [done, copiedBefore] = [counts.merged, copied];
+    const onProgress = (progress: number, bytes = 0): void => {
+      copied = copiedBefore + bytes;
+      // Only the number of remaining merges is known, not their size.
+      options.onProgress((done + progress) / (done + steps.length), copied);
+    };
     try {
       const outcome = await take(sr, step, { ...options, onProgress });
       if (outcome !== 'frozen' && outcome !== 'stays') counts[outcome]++;

@@ -19,8 +19,8 @@ export interface MergeOptions {
   readonly signal: AbortSignal;
   /** The maximum rate in bytes per second. Undefined for no limit. */
   readonly rate: number | undefined;
-  /** Receives the progress, from 0 to 1. */
-  readonly onProgress: (progress: number) => void;
+  /** Receives the progress, from 0 to 1, and an estimate of the bytes that are copied. */
+  readonly onProgress: (progress: number, bytes?: number) => void;
 }
 
 /**

@@ -18,6 +18,7 @@ import type { CatalogReader, CatalogWriter } from '../catalog/locked.ts';
 import { findMergeable, type MergeImages } from '../catalog/mergeable.ts';
 import { type Merge, removeMerge } from '../catalog/merges.ts';
 import { findWriter, type VolumeRow } from '../catalog/volumes.ts';
+import { allocatedSize } from '../images/allocation.ts';
 import { checkChain } from '../images/chain.ts';
 import { srImage } from '../images/lock.ts';
 import { requireSound } from '../images/soundness.ts';
@@ -146,7 +147,9 @@ async function start(
   opened.use(lock);
   checkChain(sr.path, listChain(database, images.child));
   if (!(await reserveForMerge(database, sr, images))) return 'no-space';
-  const writeOptions = { ...options, inherit: lock.descriptors };
+  const bytes = Number(allocatedSize(imageFile(sr.path, images.child)) ?? 0);
+  const onProgress = (progress: number): void => options.onProgress(progress, progress * bytes);
+  const writeOptions = { ...options, onProgress, inherit: lock.descriptors };
   if (writer === undefined) {
     await record(database, sr.path, images);
     return { lock, images, disk: undefined, write: () => writeOffline(sr.path, images, writeOptions) };
