@@ -221,6 +221,23 @@ export class IscsiTarget {
       });
   }
 
+  /** Returns the operation codes of the SCSI commands that one host sends during `work`. */
+  async commandsOf(host: string, work: () => Promise<void>): Promise<readonly number[]> {
+    const tracing = (script: string) =>
+      this.#machine.exec([
+        'sh',
+        '-ec',
+        `mountpoint -q "$1" || mount -t tracefs none "$1"; cd "$1"; event=events/target/target_sequencer_start; ${script}`,
+        'sh',
+        '/sys/kernel/tracing',
+        `initiator == "${initiatorName(host)}"`,
+      ]);
+    await tracing('echo "$2" >$event/filter; echo >trace; echo 1 >$event/enable');
+    await work().finally(() => tracing('echo 0 >$event/enable'));
+    const { stdout } = await tracing('cat trace');
+    return [...stdout.matchAll(/ CDB ([0-9a-f]{2}) /g)].map(([, code]) => Number(`0x${code}`));
+  }
+
   /** Reads LIO's counters of sessions, logins and logouts. */
   async sessions(target: TargetName): Promise<SessionCounts> {
     const statistics = `/sys/kernel/config/target/iscsi/${targets[target]}/fabric_statistics`;

@@ -1,12 +1,15 @@
 /** Probes a LUN while hosts use its SR. */
 import { strict as assert } from 'node:assert';
-import { setTimeout as sleep } from 'node:timers/promises';
 import type { IscsiTarget, LunName } from '../../lab/target.ts';
-import { eventually } from '../support/eventually.ts';
 import type { Host } from '../support/host.ts';
 import { startLoad } from '../support/load.ts';
 import type { Volume } from '../support/smapi.ts';
 import { activate, lunConfig, probeRows } from '../support/sr.ts';
+
+/** READ (10) and (16). */
+const reads = [0x28, 0x88];
+/** TEST UNIT READY, INQUIRY, MODE SENSE, READ CAPACITY, PERSISTENT RESERVE IN, REPORT LUNS and MAINTENANCE IN. */
+const questions = [0x00, 0x12, 0x1a, 0x5a, 0x25, 0x9e, 0x5e, 0xa0, 0xa3];
 
 /** The SR that a probe must find. */
 export interface UsedSr {
@@ -22,17 +25,27 @@ export async function probeFromOutside(
   { lun, uuid, name }: UsedSr,
 ): Promise<string> {
   const chosen = await lunConfig(target, lun);
-  await waitUntilQuiet(target, lun);
-  const before = await target.changes([lun]);
-  const row = (await probeRows(host, chosen)).find((each) => each.sr !== undefined);
-  assert.equal(row?.sr?.uuid, uuid);
-  assert.equal(row?.sr?.name, name);
-  assert.equal(row?.sr?.clustered, true);
-  assert.equal(row?.configuration.sr_uuid, uuid);
-  assert.equal(row?.complete, true);
-  assert.deepEqual(await target.changes([lun]), before);
+  let found = '';
+  // The LUN's own counters do not serve here, because gfs2 on the other host writes at any time.
+  const commands = await target.commandsOf(host.name, async () => {
+    const row = (await probeRows(host, chosen)).find((each) => each.sr !== undefined);
+    assert.equal(row?.sr?.uuid, uuid);
+    assert.equal(row?.sr?.name, name);
+    assert.equal(row?.sr?.clustered, true);
+    assert.equal(row?.configuration.sr_uuid, uuid);
+    assert.equal(row?.complete, true);
+    found = `${row?.sr?.name}, ${row?.sr?.total_space} bytes, ${row?.sr?.health.join(': ')}`;
+  });
+  assert(
+    commands.some((code) => reads.includes(code)),
+    'the target has seen no read of the probe',
+  );
+  assert.deepEqual(
+    commands.filter((code) => ![...reads, ...questions].includes(code)),
+    [],
+  );
   assert.deepEqual(await host.sessions(), []);
-  return `${row?.sr?.name}, ${row?.sr?.total_space} bytes, ${row?.sr?.health.join(': ')}`;
+  return `${found}; ${commands.length} commands`;
 }
 
 /** A host probes the LUN on which its own disk writes. No probe may end a session of the kernel. */
@@ -76,13 +89,4 @@ export async function probeUnderLoad(
   );
   assert.deepEqual(complaints, [], 'the kernel said nothing of iSCSI');
   return `${probes} probes with ${begun} sessions of their own, ${rounds} rounds of writes without an error; the kernel's ${before.sessions.length} sessions are as before`;
-}
-
-/** Waits until the LUN receives no writes for 3 s. */
-async function waitUntilQuiet(target: IscsiTarget, lun: LunName): Promise<void> {
-  await eventually('a LUN without writes', { within: 120 }, async () => {
-    const before = await target.changes([lun]);
-    await sleep(3_000);
-    assert.deepEqual(await target.changes([lun]), before);
-  });
 }
