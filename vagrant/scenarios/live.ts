@@ -212,7 +212,8 @@ async function digest(host: Host, device: string): Promise<string> {
 }
 
 async function collect(host: Host, { uuid }: Sr): Promise<string> {
-  const { stdout } = await host.exec(['gfs2-sr', 'gc', 'run', uuid], { timeout: 300_000 });
+  // The killed merges leave up to 18 images, and a slow emulated host needs 30 s for each.
+  const { stdout } = await host.exec(['gfs2-sr', 'gc', 'run', uuid], { timeout: 900_000 });
   return stdout.trim();
 }
 
