@@ -14,9 +14,8 @@ export async function attachNewDisk(
 ): Promise<NewDisk> {
   const disk = await machine.attachDisk(options);
   const device = `/dev/disk/by-id/virtio-${options.serial}`;
-  // Linux 4.19 sometimes misses a new disk, so rescan after 10 s. An earlier rescan could meet the kernel's own.
-  const script =
-    'until [ -e "$1" ]; do sleep 0.5; [ $((tries += 1)) -lt 20 ] || echo 1 >/sys/bus/pci/rescan; done';
+  // Linux 4.19 announces a disk before it shows the serial number, so udev can miss the link.
+  const script = 'until [ -e "$1" ]; do udevadm trigger --sysname-match="vd[b-z]"; sleep 1; done';
   await machine.exec(['sh', '-c', script, 'sh', device], { timeout: 90_000 });
   return { disk, device };
 }
