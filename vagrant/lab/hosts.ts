@@ -10,7 +10,7 @@ import { place } from './place.ts';
 import { initiatorName } from './target.ts';
 
 /** `make lab-install` builds the package here. */
-const packages = join(import.meta.dirname, '../../build/lab-package');
+const ownPackages = join(import.meta.dirname, '../../build/lab-package');
 const diskTarget = 'vdz';
 const diskSerial = 'lab-package';
 
@@ -74,7 +74,7 @@ export async function installPackage(machine: Machine): Promise<void> {
 }
 
 /** Copies the built package into the lab. It is not compressed, because emulated processors unpack slowly. */
-export async function copyPackage(): Promise<void> {
+export async function copyPackage(packages = ownPackages): Promise<void> {
   const [deb] = globSync(join(packages, '*.deb'));
   if (deb === undefined)
     throw new Error(`There is no package in ${packages}: build it with make build/lab-package/.built.`);

@@ -25,7 +25,9 @@ import { powerCut } from './power-cut.ts';
 import { powerOff } from './power-off.ts';
 import { probe } from './probe.ts';
 import { race } from './race.ts';
+import { refusedFlush } from './refused-flush.ts';
 import { report } from './report.ts';
+import { rollingUpgrade } from './rolling-upgrade.ts';
 import type { Scenario } from './scenario.ts';
 import { share } from './share.ts';
 import { storageFence } from './storage-fence.ts';
@@ -67,6 +69,8 @@ export const catalogue: readonly Scenario[] = [
   switchRestart,
   ups,
   coldStart,
+  refusedFlush,
+  rollingUpgrade,
   nightly,
   writeCache,
   fsck,
