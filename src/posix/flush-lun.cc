@@ -39,7 +39,7 @@ int Flush(long call, int descriptor) {
   struct stat file;
   if (syscall(call, descriptor) != 0 || fstatfs(descriptor, &filesystem) != 0) return -1;
   if (!SendsNoFlushes(filesystem.f_type)) return 0;
-  // glibc 2.17 has no symbol for fstat.
+  // fstat also fails after a refused write to the journal, which gfs2's fsync can miss. glibc 2.17 has no symbol for it.
   return syscall(SYS_fstat, descriptor, &file) == 0 ? FlushDevice(file.st_dev) : -1;
 }
 

@@ -141,7 +141,7 @@ export class Guest {
     const [pool, host, { id }] = [this.#pool, this.#host, this.#lun];
     this.isAttached = false;
     pool.tell(`host${host.id} has no registration on ${id} and loses its SR`);
-    // Linux before 5.3 can report a successful flush to the guest.
+    // gfs2 can hide the refusal from a sparse raw or a vhd disk (docs/fencing.md).
     if (isLate) pool.excuses.count('its flush was delayed on a path that failed');
     else if (host.hasSlept) pool.excuses.count('its flush was refused after a freeze');
     else pool.fault(`a flush of a guest on host${host.id} to ${id} is lost`);
