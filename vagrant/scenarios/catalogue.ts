@@ -69,12 +69,13 @@ export const catalogue: readonly Scenario[] = [
   switchRestart,
   ups,
   coldStart,
-  refusedFlush,
-  rollingUpgrade,
   nightly,
   writeCache,
   fsck,
   validate,
   report,
   fastDisks,
+  // These come last, because their failures leave reserved LUNs, or the old package.
+  refusedFlush,
+  rollingUpgrade,
 ];

@@ -61,6 +61,7 @@ export const refusedFlush: Scenario = {
         return hasLast ? 'both blocks are there' : 'only the block without an acknowledgement is missing';
       });
     }
+    assert(acknowledged.size < trials.length, 'the array has refused no flush');
   },
 };
 
