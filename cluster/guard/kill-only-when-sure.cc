@@ -2,6 +2,7 @@
 // on without. A host that had only stood still believes that of all others, and would end healthy ones: it does not see that its
 // quorum was gone. So the monitor of this host is asked first, which does.
 #include <dlfcn.h>
+#include <errno.h>
 #include <poll.h>
 #include <stdint.h>
 #include <stdio.h>
@@ -37,7 +38,7 @@ bool IsInDoubt() {
   size_t length = 0;
   if (write(monitor, kRequest, strlen(kRequest)) > 0 && shutdown(monitor, SHUT_WR) == 0) {
     pollfd readable = {monitor, POLLIN, 0};
-    while (length < strlen(kNone) && poll(&readable, 1, kPatience) > 0) {
+    while (length < strlen(kNone) && TEMP_FAILURE_RETRY(poll(&readable, 1, kPatience)) > 0) {
       const ssize_t count = read(monitor, answer + length, strlen(kNone) - length);
       if (count <= 0) break;
       length += static_cast<size_t>(count);

@@ -29,10 +29,10 @@ bool Integers(napi_env env, napi_callback_info info, int32_t (&values)[count]) {
   return true;
 }
 
-// Waits for data. Returns 0 or the errno.
+// Waits for data. Returns 0 or the errno. The process of a disk is a child, and signals its end at any time.
 int Wait(int fd, int milliseconds) {
   pollfd waiting = {fd, POLLIN, 0};
-  const int ready = poll(&waiting, 1, milliseconds);
+  const long ready = TEMP_FAILURE_RETRY(poll(&waiting, 1, milliseconds));
   return ready > 0 ? 0 : ready == 0 ? ETIMEDOUT : errno;
 }
 

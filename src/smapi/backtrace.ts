@@ -14,13 +14,16 @@ export interface Frame {
   readonly line: number;
 }
 
+/** By bundle. A call that succeeds needs them too, once for each of its deadlines. */
+const tables = new Map<string, LineTable | undefined>();
+
 /** Lists the frames of an error, the innermost first. A frame without a table keeps its place in the bundle. */
 export function listFrames(error: unknown): readonly Frame[] {
   if (!(error instanceof Error) || error.stack === undefined) return [];
   const frames = [...error.stack.matchAll(/^\s+at (?:.*? \()?(?:async )?(.+?):(\d+):\d+\)?$/gm)].map(
     ([, file = '', line]) => ({ file, line: Number(line) }),
   );
-  const tables = new Map([...new Set(frames.map(({ file }) => file))].map((file) => [file, readTable(file)]));
+  for (const { file } of frames) if (!tables.has(file)) tables.set(file, readTable(file));
   return frames.map((frame) => findSource(tables.get(frame.file), frame.line) ?? frame);
 }
 

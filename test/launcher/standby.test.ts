@@ -138,6 +138,9 @@ describe('nothing of a call is there for the next one', () => {
       if (process.argv.includes('child')) {
         require('node:child_process').spawn('sh', ['-c', 'while [ -d "$0" ]; do sleep 0.1; done', process.env.GFS2_SR_RUN_DIR]);
       }
+      if (process.argv.includes('signals')) {
+        require('node:child_process').spawn('sh', ['-c', 'while kill -s CHLD $PPID; do sleep 0.001; done'], { stdio: 'ignore' }).unref();
+      }
       if (process.argv.includes('error')) process.nextTick(() => { throw new Error('unexpected'); });
     }`;
   let root: string;
@@ -157,6 +160,12 @@ describe('nothing of a call is there for the next one', () => {
     for (let count = 0; count < 10; count++) calls.push(await call('word'));
     for (const { found } of calls) expect(found).toEqual(calls[0]?.found);
     expect(new Set(calls.map(({ pid }) => pid)).size).toBeLessThan(calls.length / 2);
+  });
+
+  it('also while its children end, as the processes of disks do', async () => {
+    const { pid, found } = await call('signals');
+    for (let calls = 0; calls < 100; calls++) expect((await call('further')).found).toEqual(found);
+    expect(standing()).toContain(pid);
   });
 
   it.each([
