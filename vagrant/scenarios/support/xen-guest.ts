@@ -132,18 +132,20 @@ export class GuestWriter {
   readonly #disk: GuestDisk;
   readonly stamp: string;
   /** Places on the disk, after which it begins anew. */
-  readonly room = 256;
+  readonly room: number;
 
-  constructor(guest: XenGuest, disk: GuestDisk, stamp: string) {
+  constructor(guest: XenGuest, disk: GuestDisk, stamp: string, room = 256) {
+    this.room = room;
     this.#guest = guest;
     this.#disk = disk;
     this.stamp = stamp;
   }
 
-  async start(): Promise<void> {
+  /** @param pause Milliseconds after each block. */
+  async start(pause = 0): Promise<void> {
     const { name } = this.#disk;
     await this.#guest.run(
-      `rm -f /run/stop; write-blocks /dev/${name} ${this.stamp} ${this.room} /run/stop &`,
+      `rm -f /run/stop; write-blocks /dev/${name} ${this.stamp} ${this.room} /run/stop ${pause} &`,
     );
   }
 
@@ -166,12 +168,12 @@ export class GuestWriter {
     await this.#guest.run('touch /run/stop; while pidof write-blocks >/dev/null; do usleep 100000; done');
   }
 
-  /** Compares what is on a device of a host with what the guest said to be there. */
-  async check(host: Host, device: string): Promise<string> {
-    const count = await this.count();
+  /** Compares what is on a device of a host with what the guest said to be there, now or at an `earlier` count. */
+  async check(host: Host, device: string, earlier?: number): Promise<string> {
+    const count = earlier ?? (await this.count());
     const text = await host.sh(
-      'dd if="$1" bs=4096 count="$2" iflag=direct status=none | tr -d "\\0"',
-      [device, String(this.room)],
+      'dd if="$1" bs=256k count="$2" iflag=direct status=none | tr -d "\\0"',
+      [device, String(Math.ceil(Math.min(count, this.room) / 64))],
       { timeout: 120_000 },
     );
     const found = new Map(
