@@ -158,6 +158,7 @@ build/fault-points/.built: build/installed test/support/call-process.ts
 	touch $@
 
 build/bundles/.built: $(SOURCES) packaging/bundle.ts packaging/line-table.ts packaging/plugins.ts build/Release/.built
+	rm -rf build/bundles
 	$(NODE) packaging/bundle.ts build/bundles
 	touch $@
 

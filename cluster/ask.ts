@@ -17,7 +17,7 @@ export async function ask(
   tool: string,
   args: readonly string[] = [],
 ): Promise<CommandResult> {
-  // The bundles have this in a file of its own, because only some calls run commands.
+  // This is loaded on demand, because only some calls run commands.
   const { CommandError, run } = await import('../src/commands/run.ts');
   try {
     return await run(tool, args, { timeout, expect: [0, 1, 2] });

@@ -1,4 +1,4 @@
-/** Changes the cluster of this host. The bundles have it in a file of its own, because it loads D-Bus. */
+/** Changes the cluster of this host. Calls load it on demand, because it needs D-Bus. */
 export { closePorts, openPorts, tryOpenPorts } from './ports.ts';
 export { forgetCluster, reloadCorosync, requireOwnFiles, setUpCluster } from './set-up.ts';
 export { startCluster } from './start.ts';

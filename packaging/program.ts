@@ -2,6 +2,7 @@
 import {
   chmodSync,
   copyFileSync,
+  cpSync,
   globSync,
   mkdirSync,
   realpathSync,
@@ -41,8 +42,8 @@ export function copyProgram(bundles: string, program: string): void {
 /** Copies the files that the programs load and start, without the runtime and the launcher. */
 export function copyParts(bundles: string, program: string): void {
   mkdirSync(program, { recursive: true });
-  for (const file of globSync(join(bundles, '*.{cjs,lines}')))
-    copyFileSync(file, join(program, basename(file)));
+  for (const file of globSync(join(bundles, '*.cjs'))) copyFileSync(file, join(program, basename(file)));
+  cpSync(join(bundles, 'modules'), join(program, 'modules'), { recursive: true });
   for (const file of [...addons, ...preloaded]) copyFileSync(file, join(program, basename(file)));
   copyFileSync(join(root, 'LICENSE'), join(program, 'LICENSE'));
   writeFileSync(join(program, 'version'), `${packageVersion}\n`);

@@ -1,5 +1,4 @@
 import { listAttached } from '../../volume/attached/attached.ts';
-import { loadInitiator } from '../../volume/providers/iscsi/parts.ts';
 import { withLunLock } from '../../volume/providers/lun/lun-lock.ts';
 import { findLunUse } from '../../volume/providers/lun/lun-use.ts';
 import { announceLuns } from '../../volume/xapi/announce-luns.ts';
@@ -16,7 +15,7 @@ export async function announce(args: readonly string[]): Promise<void> {
 async function share(uuid: string): Promise<void> {
   const scsiId = findLunUse(uuid)?.scsiId;
   if (scsiId === undefined) return;
-  const { shareSessions } = await loadInitiator();
+  const { shareSessions } = await import('../../scsi/sessions/index.ts');
   await withLunLock(scsiId, async () => {
     // A detach may have held the lock.
     if (findLunUse(uuid) !== undefined) await shareSessions(scsiId);

@@ -21,7 +21,7 @@ export interface Outcome {
   readonly output: string;
 }
 
-// Checks the fields, because the bundle of `run.ts` has its own copy of the class.
+// Checks the fields, because an import of the class would load execa.
 export function isCommandError(error: unknown): error is CommandError {
   return error instanceof Error && 'exitCode' in error && 'stderr' in error;
 }

@@ -15,7 +15,7 @@ import { hostPaths } from '../host-paths.ts';
 import { requireOwnFolder } from '../own-folder.ts';
 import { posix } from '../posix/index.ts';
 import { parseArguments } from '../smapi/command-line.ts';
-import { isSmapiError, NamedError, PluginError, toWireError } from '../smapi/errors.ts';
+import { NamedError, PluginError, SmapiError, toWireError } from '../smapi/errors.ts';
 import { type CallName, calls, type Handler, type Plugin } from '../smapi/interface.ts';
 import { formatJson, formatJsonPieces, type Json, parseJson } from '../smapi/json.ts';
 import { DecodeError, type Schema } from '../smapi/schema.ts';
@@ -96,7 +96,7 @@ export async function runEntry(
     if (!isWritten) print(2, `${entry}: its answer could not be written to standard output.\n`);
     end(isWritten ? 0 : 1);
   } catch (error) {
-    if (!(isSmapiError(error) || error instanceof DecodeError)) return await fail(error);
+    if (!(error instanceof SmapiError || error instanceof DecodeError)) return await fail(error);
     await report(error);
     end(1);
   }

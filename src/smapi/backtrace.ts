@@ -1,7 +1,10 @@
 /** The places in the sources at which an error was thrown. */
 import { readFileSync } from 'node:fs';
 
-/** The content of the file `BUNDLE.lines`. */
+/** Begins the last line of a built file, which has its table. */
+export const lineTableMark = '\n// lines: ';
+
+/** The sources of the lines of a built file. */
 export interface LineTable {
   /** Relative to the project's root. */
   readonly files: readonly string[];
@@ -28,10 +31,9 @@ export function listFrames(error: unknown): readonly Frame[] {
 }
 
 function readTable(bundle: string): LineTable | undefined {
+  if (!bundle.endsWith('.cjs')) return undefined;
   try {
-    return bundle.endsWith('.cjs')
-      ? (JSON.parse(readFileSync(`${bundle}.lines`, 'utf8')) as LineTable)
-      : undefined;
+    return JSON.parse(readFileSync(bundle, 'utf8').split(lineTableMark).at(-1) ?? '') as LineTable;
   } catch {
     // The error itself matters more than its place.
     return undefined;

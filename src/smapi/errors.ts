@@ -62,7 +62,7 @@ export class NumberedError<Kind extends ErrorKind = ErrorKind> extends SmapiErro
   }
 }
 
-/** Whether a thrown value is of one of some kinds. Checks its name, because separately bundled parts have their own classes. */
+/** Whether a thrown value is of one of some kinds. */
 export function isKind<Kind extends ErrorKind>(
   error: unknown,
   ...kinds: readonly Kind[]
@@ -97,7 +97,8 @@ export function toWireError(error: unknown): WireError {
   const message = messageOf(error);
   const name = error instanceof Error ? error.name : 'Error';
   const frames = listFrames(error);
-  const { code, params } = isSmapiError(error) ? error : { code: genericCode, params: [name, message] };
+  const { code, params } =
+    error instanceof SmapiError ? error : { code: genericCode, params: [name, message] };
   return {
     code,
     params,
@@ -107,12 +108,4 @@ export function toWireError(error: unknown): WireError {
       lines: frames.map(({ line }) => BigInt(line)),
     },
   };
-}
-
-/**
- * Whether a thrown value is a SmapiError. Checks its properties, because separately bundled parts have their
- * own copy of the class.
- */
-export function isSmapiError(error: unknown): error is Pick<SmapiError, 'code' | 'params'> {
-  return error instanceof Error && 'params' in error && Array.isArray(error.params) && 'code' in error;
 }

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
-import { basename, dirname, join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { compileFunction } from 'node:vm';
 
 /** A CommonJS module's code, as Node calls it. */
@@ -12,50 +12,57 @@ type Code = (
   dirname: string,
 ) => void;
 
+/** A compiled file. */
+interface Compiled {
+  readonly code: Code;
+  readonly path: string;
+  /** The files that it has loaded so far, by the names that it uses. */
+  readonly required: Map<string, Compiled>;
+}
+
 /**
- * A bundle with the files that it loads. It is compiled once, but evaluated again for each call. So no call
+ * A plugin's file with the modules that it loads. Each is compiled once, but evaluated again for each call. So no call
  * sees module variables of another call.
  */
 export class Program {
-  readonly #folder: string;
-  readonly #main: string;
+  readonly #files = new Map<string, Compiled>();
+  readonly #main: Compiled;
   readonly #require: NodeJS.Require;
-  readonly #code = new Map<string, Code>();
 
-  /** @throws SyntaxError if the bundle is damaged. */
+  /** @throws SyntaxError if the plugin's file is damaged. */
   constructor(bundle: string) {
-    this.#folder = dirname(bundle);
-    this.#main = basename(bundle);
     this.#require = createRequire(bundle);
-    this.#compile(this.#main);
+    this.#main = this.#compile(bundle);
   }
 
-  /** Runs the bundle, as Node does at its start. */
+  /** Runs the plugin, as Node does at its start. */
   run(): void {
     this.#evaluate(this.#main, new Map());
   }
 
-  #evaluate(file: string, loaded: Map<string, { exports: unknown }>): unknown {
+  #evaluate(file: Compiled, loaded: Map<Compiled, { exports: unknown }>): unknown {
     const found = loaded.get(file);
     if (found !== undefined) return found.exports;
-    const module = { exports: {} };
+    const [module, folder] = [{ exports: {} }, dirname(file.path)];
     loaded.set(file, module);
-    const load = (name: string): unknown =>
-      name.startsWith('./') ? this.#evaluate(name.slice(2), loaded) : this.#require(name);
-    this.#compile(file)(module.exports, load, module, join(this.#folder, file), this.#folder);
+    const load = (name: string): unknown => {
+      if (!name.startsWith('./')) return process.getBuiltinModule(name) ?? this.#require(name);
+      const other = file.required.get(name) ?? this.#compile(join(folder, name));
+      file.required.set(name, other);
+      return this.#evaluate(other, loaded);
+    };
+    file.code(module.exports, load, module, file.path, folder);
     return module.exports;
   }
 
-  #compile(file: string): Code {
-    const path = join(this.#folder, file);
-    const code =
-      this.#code.get(file) ??
-      (compileFunction(
-        readFileSync(path, 'utf8'),
-        ['exports', 'require', 'module', '__filename', '__dirname'],
-        { filename: path },
-      ) as Code);
-    this.#code.set(file, code);
-    return code;
+  #compile(path: string): Compiled {
+    const parameters = ['exports', 'require', 'module', '__filename', '__dirname'];
+    const file = this.#files.get(path) ?? {
+      code: compileFunction(readFileSync(path, 'utf8'), parameters, { filename: path }) as Code,
+      path,
+      required: new Map(),
+    };
+    this.#files.set(path, file);
+    return file;
   }
 }

@@ -68,7 +68,7 @@ it('gives programs of the host only these libraries', () => {
     ...unitFiles.map(({ content }) => content),
     ...[
       ...globSync(join(root, 'packaging/**/*.{service,rules}')),
-      ...globSync(join(program, '{*.cjs,launcher}')),
+      ...globSync(join(program, '{modules/*.cjs,launcher}')),
     ].map((file) => readFileSync(file, 'utf8')),
   ].join('\n');
   expect(texts).not.toMatch(/LD_(LIBRARY_PATH|AUDIT)"?[=:]/);

@@ -2,6 +2,7 @@ import { execFileSync, spawn } from 'node:child_process';
 import {
   chmodSync,
   cpSync,
+  globSync,
   mkdirSync,
   mkdtempSync,
   readFileSync,
@@ -186,6 +187,7 @@ describe('bad luck while loading', () => {
     ['a missing loader', 'runtime/loader', (file) => rmSync(file)],
     ['a missing library', 'runtime/libstdc++.so.6', (file) => writeFileSync(file, '')],
     ['a missing bundle', 'org.xen.xapi.storage.gfs2.cjs', (file) => rmSync(file)],
+    ['a missing module', 'modules/plugins.volume.main.cjs', (file) => rmSync(file)],
     ['a truncated bundle', 'org.xen.xapi.storage.gfs2.cjs', (file) => truncateSync(file, 5_000)],
   ];
   it.each(faults)('%s is an answer in the format of the wire', async (_what, file, how) => {
@@ -251,12 +253,17 @@ describe('the installed tree', () => {
     expect(source[(lines[0] ?? 0) - 1]).toContain('new NamedError(');
   });
 
-  it('names no place of the machine that built it', () => {
-    const bundle = readFileSync(
-      join(installedRoot, 'usr/libexec/gfs2-iscsi-sr/org.xen.xapi.storage.gfs2.cjs'),
-      'utf8',
+  const filesWith = (text: string): readonly string[] =>
+    globSync(join(installedRoot, 'usr/libexec/gfs2-iscsi-sr/**/*.cjs')).filter((file) =>
+      readFileSync(file, 'utf8').includes(text),
     );
-    expect(bundle).not.toContain(join(import.meta.dirname, '../..'));
+
+  it('has its code once', () => {
+    expect(filesWith('It continues in the background.')).toHaveLength(1);
+  });
+
+  it('names no place of the machine that built it', () => {
+    expect(filesWith(join(import.meta.dirname, '../..'))).toEqual([]);
   });
 });
 

@@ -4,7 +4,7 @@
  */
 import { callHost, findHost, type HostCalls } from '../../cluster/pool/host-calls.ts';
 import { waitsFor } from '../../src/call/deadline.ts';
-import { isSmapiError, PluginError, SmapiError } from '../../src/smapi/errors.ts';
+import { PluginError, SmapiError } from '../../src/smapi/errors.ts';
 import { messageOf } from '../../src/text/error-message.ts';
 import { withXenApi, type XenApi, XenApiError } from '../../src/xen-api.ts';
 import { type AttachedSr, getAttached } from '../attached/attached.ts';
@@ -70,7 +70,7 @@ export async function answerGrowth({
     await growHere(getAttached(sr), key, BigInt(size));
     return {};
   } catch (error) {
-    if (!isSmapiError(error)) throw error;
+    if (!(error instanceof SmapiError)) throw error;
     return { refusal: { code: error.code, params: error.params, message: messageOf(error) } };
   }
 }

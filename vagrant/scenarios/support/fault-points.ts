@@ -59,7 +59,7 @@ export async function putFaultPoints(host: Host): Promise<{ remove(): Promise<vo
   await host.machine.upload(bundles, installation);
   // All but the bundles is as it is.
   await host.sh(
-    'cd "$1"; mkdir -p usr/sbin usr/libexec/gfs2-iscsi-sr; mv ./*.cjs usr/libexec/gfs2-iscsi-sr; ' +
+    'cd "$1"; mkdir -p usr/sbin usr/libexec/gfs2-iscsi-sr; mv ./*.cjs modules usr/libexec/gfs2-iscsi-sr; ' +
       'cp -a /usr/sbin/gfs2-sr usr/sbin; cp -a /usr/libexec/xapi-storage-script usr/libexec; ' +
       'cd usr/libexec/gfs2-iscsi-sr; cp -a /usr/libexec/gfs2-iscsi-sr/{launcher,bound-command,scsi-command,*.node,*.so} .; ' +
       'ln -s /usr/libexec/gfs2-iscsi-sr/{runtime,carried} .',

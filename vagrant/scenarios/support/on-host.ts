@@ -1,7 +1,8 @@
 /** Programs of scenarios that run on a host itself, by the Node that is installed there. */
+import { strict as assert } from 'node:assert';
 import { createHash } from 'node:crypto';
 import { join } from 'node:path';
-import { buildSync } from 'esbuild';
+import { build } from 'rolldown';
 import type { ExecOptions, ExecResult } from '../../lib/index.ts';
 import type { Host } from './host.ts';
 
@@ -10,19 +11,15 @@ const runtime = '/usr/libexec/gfs2-iscsi-sr/runtime';
 const compiled = new Map<string, string>();
 
 /** Node could strip the types itself, but an emulated host needs 5 s for that at each start. */
-function compile(program: string): string {
-  const entryPoints = [join(sources, `${program}.ts`)];
-  const code =
-    compiled.get(program) ??
-    buildSync({ entryPoints, bundle: true, platform: 'node', format: 'esm', write: false })
-      .outputFiles.map(({ text }) => text)
-      .join('');
-  compiled.set(program, code);
-  return code;
+async function compile(program: string): Promise<string> {
+  const input = join(sources, `${program}.ts`);
+  const { output } = await build({ input, platform: 'node', write: false, output: { codeSplitting: false } });
+  return output[0].code;
 }
 
 function pathOf(program: string): string {
-  return `/run/lab-${program}-${createHash('sha256').update(compile(program)).digest('hex').slice(0, 8)}.mjs`;
+  const code = compiled.get(program) ?? assert.fail(`${program} is on no host yet`);
+  return `/run/lab-${program}-${createHash('sha256').update(code).digest('hex').slice(0, 8)}.mjs`;
 }
 
 /** The words of a command that runs a program of the folder on-host, after {@link putProgram}. */
@@ -32,9 +29,11 @@ export function programCommand(program: string, args: readonly string[]): readon
 
 /** Copies a program to a host, which keeps it until its next boot. */
 export async function putProgram(host: Host, program: string): Promise<void> {
+  const input = compiled.get(program) ?? (await compile(program));
+  compiled.set(program, input);
   // The rename keeps a running copy whole.
   const script = '[ -e "$1" ] || { cat >"$1.$$" && mv "$1.$$" "$1"; }';
-  await host.exec(['sh', '-c', script, 'sh', pathOf(program)], { input: compile(program) });
+  await host.exec(['sh', '-c', script, 'sh', pathOf(program)], { input });
 }
 
 /** Runs a program on a host. */

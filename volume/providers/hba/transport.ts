@@ -16,7 +16,6 @@ import { obstacleOf } from '../../probe/lun-rows.ts';
 import { scsiIdProblem } from '../../probe/units.ts';
 import type { Configuration } from '../driver/index.ts';
 import type { LunConnection, OpenLun, SeenLun, Transport } from '../driver/transport.ts';
-import { loadInitiator } from '../iscsi/parts.ts';
 import { parseHbaConfig } from './config.ts';
 import { describeReplacement, examineLun } from './examine.ts';
 import { awaitLun, requireScsiId } from './find.ts';
@@ -88,7 +87,7 @@ async function inspect(configuration: Configuration): Promise<SeenLun> {
 function prepare(scsiId: string, isFirst: boolean): LunConnection {
   return {
     async open(onReached) {
-      await (await loadInitiator()).keepSessions(scsiId);
+      await (await import('../../../scsi/sessions/index.ts')).keepSessions(scsiId);
       const { paths, warnings } = await tryPaths(scsiId);
       onReached();
       const [first] = paths;
@@ -103,7 +102,7 @@ function prepare(scsiId: string, isFirst: boolean): LunConnection {
 
 async function release(scsiId: string): Promise<void> {
   await restoreQueueing(scsiId);
-  await (await loadInitiator()).leaveSessions(scsiId);
+  await (await import('../../../scsi/sessions/index.ts')).leaveSessions(scsiId);
 }
 
 /**

@@ -1,6 +1,5 @@
 import type { KernelTarget, Session } from '../../../scsi/sessions/index.ts';
 import type { LunConnection } from '../driver/transport.ts';
-import { loadInitiator } from './parts.ts';
 
 /** Milliseconds for the kernel to find the LUN after login. Some arrays are slow. */
 const pathTimeout = 45_000;
@@ -19,7 +18,7 @@ export function connectBySessions(
   const made: Session[] = [];
   return {
     async open(onReached) {
-      const { blockDevice, logIn, waitForPaths } = await loadInitiator();
+      const { blockDevice, logIn, waitForPaths } = await import('../../../scsi/sessions/index.ts');
       const logins = await Promise.allSettled(targets.map((target) => logIn(target, scsiId)));
       const done = logins.flatMap((login) => (login.status === 'fulfilled' ? [login.value] : []));
       const failed = logins.flatMap((login) => (login.status === 'rejected' ? [login.reason as Error] : []));
@@ -35,7 +34,7 @@ export function connectBySessions(
       return { paths, device, warnings };
     },
     async undo() {
-      const { logOut, release } = await loadInitiator();
+      const { logOut, release } = await import('../../../scsi/sessions/index.ts');
       if (isFirst) await release(iqns, scsiId);
       else await logOut(made, scsiId);
     },

@@ -5,7 +5,6 @@ import { plainDeviceConfig, writtenScsiId } from '../../config/device-config.ts'
 import type { LunReach, SeenLun, Transport } from '../driver/transport.ts';
 import { parseLunConfig } from './config.ts';
 import { connectBySessions } from './connection.ts';
-import { loadInitiator, loadUserspace } from './parts.ts';
 
 /** The transport of `provider=iscsi`. */
 export const iscsiTransport: Transport = {
@@ -15,20 +14,20 @@ export const iscsiTransport: Transport = {
   guessReach,
   hostName: () => readInitiatorName().toLowerCase(),
   async findDevice(scsiId) {
-    const { blockDevice, listPaths } = await loadInitiator();
+    const { blockDevice, listPaths } = await import('../../../scsi/sessions/index.ts');
     const paths = listPaths(scsiId);
     return paths.length === 0 ? undefined : await blockDevice(scsiId, paths);
   },
   async release({ targets, scsiId }) {
-    const { release } = await loadInitiator();
+    const { release } = await import('../../../scsi/sessions/index.ts');
     await release(iqnsOf(targets), scsiId);
   },
   async pathsHealth({ targets, scsiId }, mounted) {
-    const { pathsHealth } = await loadInitiator();
+    const { pathsHealth } = await import('../../../scsi/sessions/index.ts');
     return pathsHealth(targets, scsiId, mounted);
   },
   async rescan({ targets, scsiId }) {
-    const { rescan } = await loadInitiator();
+    const { rescan } = await import('../../../scsi/sessions/index.ts');
     const { paths, ...rest } = await rescan(iqnsOf(targets), scsiId);
     const named = paths.map(({ path: { device, session }, reported, seen }) => ({
       name: `${device} (portal ${session.address}:${session.port})`,
@@ -48,7 +47,7 @@ async function scsiIdOf(configuration: Readonly<Record<string, string>>): Promis
 
 async function inspect(configuration: Readonly<Record<string, string>>): Promise<SeenLun> {
   const config = parseLunConfig(configuration);
-  const { inspectLun, readLun, writeLun } = await loadUserspace();
+  const { inspectLun, readLun, writeLun } = await import('./userspace.ts');
   const seen = await inspectLun(config);
   const { scsiId, size, content, obstacle, targets, warnings, lun } = seen;
   return {
@@ -60,7 +59,7 @@ async function inspect(configuration: Readonly<Record<string, string>>): Promise
     write: (writes) => writeLun(config, seen, writes),
     prepare: (isFirst) => connectBySessions(targets, scsiId, isFirst),
     async completePaths() {
-      const { logIn } = await loadInitiator();
+      const { logIn } = await import('../../../scsi/sessions/index.ts');
       await Promise.all(targets.map((target) => logIn(target, scsiId)));
     },
   };

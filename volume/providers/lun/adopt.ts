@@ -12,7 +12,6 @@ import { connectLun } from './connect.ts';
 import { changeLabel, changeSuperblock, readSrContent } from './device-label.ts';
 import { stopAt } from './fault-points.ts';
 import { withLunLock } from './lun-lock.ts';
-import { loadCluster } from './parts.ts';
 import { releaseStaleUses } from './stale-uses.ts';
 import { transportFor } from './transports.ts';
 
@@ -56,7 +55,7 @@ async function examine({ scsiId, content }: SeenLun): Promise<OwnedSr> {
     );
   }
   const { uuid, name, hosts = {}, scsiId: original, clusterName } = content.label;
-  const { lockspaceMembers, requireCluster } = await loadCluster();
+  const { lockspaceMembers, requireCluster } = await import('../../../cluster/index.ts');
   const own = (await requireCluster()).name;
   const { cluster } = splitLockTable(content.superblock.lockTable);
   const isCopy = original !== scsiId;
@@ -76,7 +75,7 @@ async function examine({ scsiId, content }: SeenLun): Promise<OwnedSr> {
 
 async function takeOver(seen: SeenLun, uuid: string): Promise<void> {
   const { scsiId } = seen;
-  const { requireCluster, takeLunOver } = await loadCluster();
+  const { requireCluster, takeLunOver } = await import('../../../cluster/index.ts');
   const cluster = await requireCluster();
   const lockTable = `${cluster.name}:${filesystemName(uuid)}`;
   const connected = await connectLun(seen, { uuid, purpose: 'create', scsiId, lockTable }, () => {});

@@ -27,7 +27,6 @@ import { findLunUse, noteLunUse } from './lun-use.ts';
 import { describeThisHost, deviceSize, digestsOf, enter, refuseDuplicateInitiator } from './membership.ts';
 import { mountSr, unmountSr } from './mount.ts';
 import { findMount, mountPath } from './mounts.ts';
-import { loadCluster } from './parts.ts';
 import { type RecognisedSr, recogniseSr } from './recognise.ts';
 import { releaseStaleUses } from './stale-uses.ts';
 import { providerOf, transportFor } from './transports.ts';
@@ -53,7 +52,7 @@ export async function attachSr(configuration: Configuration, uuid: string): Prom
   extendDeadline();
   return await withLunLock(scsiId, async () => {
     refuseOtherProvider(uuid, provider);
-    const { requireCluster } = await loadCluster();
+    const { requireCluster } = await import('../../../cluster/index.ts');
     if (findMount(mountPath(uuid))?.type === 'gfs2') {
       const identity = await confirm(place);
       extendDeadline();
@@ -86,7 +85,7 @@ interface SrPlace {
 async function confirm({ configuration, transport, scsiId, uuid }: SrPlace): Promise<SrIdentity> {
   const path = mountPath(uuid);
   const device = findMount(path)?.source ?? '';
-  const { guardLun, requireCluster } = await loadCluster();
+  const { guardLun, requireCluster } = await import('../../../cluster/index.ts');
   const use = findLunUse(uuid);
   if (use !== undefined) await requireUsable(path, use, 'attached');
   const cluster = await askBusyDaemons(requireCluster);
@@ -111,7 +110,7 @@ async function reconnect({ configuration, transport, scsiId, uuid }: SrPlace): P
   if (use !== undefined) noteLunUse({ ...use, ...reach });
   await completePaths();
   // Guard the new paths at once, because the kernel writes through them at once.
-  const { guardLun } = await loadCluster();
+  const { guardLun } = await import('../../../cluster/index.ts');
   await guardLun(scsiId);
 }
 
@@ -135,7 +134,7 @@ async function connectAndMount(
     for (const { device: path } of paths) recogniseSr(await readSrContent(path), expected, path);
     await requireWholeLun({ ...use, ...seen.reach }, device, recognised.label.totalSpace);
     stopAt('attach.checked');
-    const { guardedDevice, guardLun } = await loadCluster();
+    const { guardedDevice, guardLun } = await import('../../../cluster/index.ts');
     await guardLun(scsiId);
     await learnWriteCache(paths.map((path) => basename(path.device)));
     const guarded = await guardedDevice(scsiId, device);
@@ -178,14 +177,14 @@ function stopAtLogin(step: 'noted' | 'logged-in'): void {
 async function checkInitiatorName({ label, lockTable }: RecognisedSr, self: SrHost): Promise<void> {
   const others = label.hosts ?? {};
   if (Object.keys(others).length === 0) return;
-  const { lockspaceMembers } = await loadCluster();
+  const { lockspaceMembers } = await import('../../../cluster/index.ts');
   const members = await askBusyDaemons(() => lockspaceMembers(splitLockTable(lockTable).filesystem));
   refuseDuplicateInitiator(others, members, self);
 }
 
 /** Records this host in the SR, and the SR's sizes on this host. */
 async function register(uuid: string, device: string, self: SrHost, lockTable: string): Promise<SrIdentity> {
-  const { lockspaceMembers } = await loadCluster();
+  const { lockspaceMembers } = await import('../../../cluster/index.ts');
   const members = await askBusyDaemons(() => lockspaceMembers(splitLockTable(lockTable).filesystem));
   const path = mountPath(uuid);
   const identity = await identifyDamaged({ path, uuid }, () =>

@@ -11,7 +11,6 @@ export async function askBusyDaemons<T>(question: () => Promise<T>): Promise<T> 
     try {
       return await question();
     } catch (error) {
-      // The name decides, because the cluster's bundle has its own copy of the class.
       if (attempt === tries || !isKind(error, 'DaemonSilent')) throw error;
       log('warning', `${error.message} The attach asks again.`);
     }

@@ -5,7 +5,6 @@ import { log } from '../../../src/posix/log.ts';
 import { PluginError } from '../../../src/smapi/errors.ts';
 import type { LunUse, OpenLun, SeenLun } from '../driver/transport.ts';
 import { findLunUse, findUsesOf, forgetLunUse, noteLunUse } from './lun-use.ts';
-import { loadCluster } from './parts.ts';
 import { transportOf } from './transports.ts';
 
 /** A LUN that this host's kernel has connected. */
@@ -29,7 +28,7 @@ export async function connectLun(
   noteLunUse({ ...before, ...use, ...reach });
   onStep('noted');
   const undo = async (): Promise<void> => {
-    const { releaseLun } = await loadCluster();
+    const { releaseLun } = await import('../../../cluster/index.ts');
     await releaseLun(use.scsiId);
     await connection.undo();
     if (before === undefined) forgetLunUse(use.uuid);
@@ -53,7 +52,7 @@ export async function attempt(what: string, action: () => Promise<void>): Promis
 
 /** Disconnects a LUN that is not mounted. */
 export async function disconnectLun(use: LunUse): Promise<void> {
-  const { releaseLun } = await loadCluster();
+  const { releaseLun } = await import('../../../cluster/index.ts');
   await releaseLun(use.scsiId);
   await (await transportOf(use)).release(use);
 }

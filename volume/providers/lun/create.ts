@@ -21,7 +21,6 @@ import { clearTraces, discard, makeFilesystem } from './mkfs.ts';
 import { mountSr, unmountSr } from './mount.ts';
 import { findMount, mountPath } from './mounts.ts';
 import { refuseLunOfOtherSr } from './other-srs.ts';
-import { loadCluster } from './parts.ts';
 import { releaseStaleUses } from './stale-uses.ts';
 import { transportFor } from './transports.ts';
 
@@ -39,7 +38,7 @@ export async function createSr(configuration: Configuration, identity: NewSr): P
   const scsiId = await transport.scsiIdOf(configuration);
   waitsFor('the LUN and its cluster', limit);
   await refuseLunOfOtherSr(scsiId, identity.uuid);
-  const { requireCluster } = await loadCluster();
+  const { requireCluster } = await import('../../../cluster/index.ts');
   const cluster = await requireCluster();
   return await withLunLock(scsiId, async () => {
     await releaseStaleUses(scsiId);
@@ -68,7 +67,7 @@ async function hostsWithMount({ content }: SeenLun, cluster: string): Promise<re
   if (content.kind === 'blank' || content.superblock === undefined) return [];
   const table = splitLockTable(content.superblock.lockTable);
   if (table.cluster !== cluster || table.filesystem === '') return [];
-  const { lockspaceMembers } = await loadCluster();
+  const { lockspaceMembers } = await import('../../../cluster/index.ts');
   return (await lockspaceMembers(table.filesystem)).map(({ name }) => name);
 }
 

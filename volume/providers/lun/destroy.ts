@@ -17,7 +17,6 @@ import { findLunUse, forgetLunUse, noteLunUse } from './lun-use.ts';
 import { copyToLabel } from './membership.ts';
 import { unmountSr } from './mount.ts';
 import { findMount } from './mounts.ts';
-import { loadCluster } from './parts.ts';
 
 /** Milliseconds for unmounting, wiping and logging out. */
 const limit = 300_000;
@@ -53,7 +52,7 @@ export async function destroySr(sr: AttachedSr): Promise<void> {
     waitsFor(`the SR ${sr.uuid} to be wiped`, limit);
     if (use.wiped !== true) await wipe(use);
     noteLunUse({ ...use, wiped: true });
-    const { clearLun } = await loadCluster();
+    const { clearLun } = await import('../../../cluster/index.ts');
     await attempt(`hosts stay registered on the LUN ${use.scsiId}`, () => clearLun(use.scsiId));
     await disconnectLun(use);
     stopAt('destroy.released');
@@ -93,7 +92,7 @@ async function wipe(use: LunUse): Promise<void> {
 
 /** @param own 1 if this host may have the SR mounted, otherwise 0. */
 async function refuseOthers({ uuid, lockTable }: LunUse, own: 0 | 1): Promise<void> {
-  const { lockspaceMembers, requireCluster } = await loadCluster();
+  const { lockspaceMembers, requireCluster } = await import('../../../cluster/index.ts');
   const { nodeId } = await requireCluster();
   const members = await lockspaceMembers(splitLockTable(lockTable).filesystem);
   const others = members.filter((member) => own === 0 || member.nodeId !== nodeId);

@@ -16,7 +16,6 @@ import { findLunUse, forgetLunUse } from './lun-use.ts';
 import { describeThisHost, deviceSize, enter, leave } from './membership.ts';
 import { explainWait, isWithdrawn, unmountSr } from './mount.ts';
 import { findMount, mountPath } from './mounts.ts';
-import { loadCluster } from './parts.ts';
 import { loadTransport, transportOf } from './transports.ts';
 import { activeImages, mounterOf } from './users.ts';
 
@@ -109,7 +108,7 @@ async function depart(sr: AttachedSr, use: LunUse, device: string): Promise<void
   } catch (error) {
     if (!isKind(error, 'SRInUse')) throw error;
     await attempt(`the SR ${sr.uuid} was not told that this host stays`, async () => {
-      const { requireCluster } = await loadCluster();
+      const { requireCluster } = await import('../../../cluster/index.ts');
       const { hostName } = await transportOf(use);
       const self = describeThisHost(await requireCluster(), deviceSize(device), hostName());
       await changeCatalog(sr, (catalog) => enter(catalog, device, self), {

@@ -15,7 +15,6 @@ import { stopAt } from './fault-points.ts';
 import { withLunLock } from './lun-lock.ts';
 import { requireWholeLun } from './lun-size.ts';
 import { findLunUse } from './lun-use.ts';
-import { loadCluster } from './parts.ts';
 import { requireMemory, runFsck } from './run-fsck.ts';
 import { releaseStaleUses } from './stale-uses.ts';
 import { transportFor } from './transports.ts';
@@ -37,7 +36,7 @@ export function fsckOf(configuration: Configuration): Fsck {
 async function withSr<T>(configuration: Configuration, work: (place: Place) => Promise<T>): Promise<T> {
   const { inspect, scsiIdOf } = await transportFor(configuration);
   const scsiId = await scsiIdOf(configuration);
-  const { requireCluster, takeTurnOnLun } = await loadCluster();
+  const { requireCluster, takeTurnOnLun } = await import('../../../cluster/index.ts');
   const cluster = await requireCluster();
   await using _turn = await takeTurnOnLun(scsiId);
   return await withLunLock(scsiId, async () => {
@@ -104,7 +103,7 @@ async function setBlocked(place: Place, isBlocked: boolean): Promise<void> {
 }
 
 async function refuseUsers({ seen, label, lockTable, cluster }: Place): Promise<void> {
-  const { listLunUsers } = await loadCluster();
+  const { listLunUsers } = await import('../../../cluster/index.ts');
   const others = await listLunUsers(cluster, {
     lockspace: splitLockTable(lockTable).filesystem,
     recorded: Object.keys(label.hosts ?? {}).map(Number),
@@ -139,7 +138,7 @@ async function connect({ seen, label, lockTable }: Place): Promise<ConnectedLun 
 
 /** Fences lost hosts on the LUN, and lets other hosts fence this one. Returns the device to write to. */
 async function guard({ seen }: Place, { device, paths }: ConnectedLun): Promise<string> {
-  const { guardLun, guardedDevice } = await loadCluster();
+  const { guardLun, guardedDevice } = await import('../../../cluster/index.ts');
   await guardLun(seen.scsiId);
   await learnWriteCache(paths.map((path) => basename(path.device)));
   return await guardedDevice(seen.scsiId, device);

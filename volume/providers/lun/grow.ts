@@ -15,7 +15,6 @@ import { withLunLock } from './lun-lock.ts';
 import { agreedSize } from './lun-size.ts';
 import { copyToLabel, describeThisHost, enter } from './membership.ts';
 import { findMount } from './mounts.ts';
-import { loadCluster, loadCommands } from './parts.ts';
 import { transportOf } from './transports.ts';
 
 /** Milliseconds for gfs2_grow, which writes the headers of all new resource groups. */
@@ -33,7 +32,7 @@ export async function growSr(sr: AttachedSr): Promise<Growth> {
     await requireUsable(sr.path, use, 'grown');
     const device = findMount(sr.path)?.source ?? '';
     const lun = await agreedSize(use);
-    const { growGuardedDevice, lockspaceMembers, requireCluster } = await loadCluster();
+    const { growGuardedDevice, lockspaceMembers, requireCluster } = await import('../../../cluster/index.ts');
     await growGuardedDevice(use.scsiId);
     const cluster = await requireCluster();
     const self = describeThisHost(cluster, lun, (await transportOf(use)).hostName());
@@ -73,7 +72,7 @@ function totalOf(path: string): bigint {
 }
 
 async function runGrow(sr: AttachedSr): Promise<void> {
-  const { run } = await loadCommands();
+  const { run } = await import('../../../src/commands/run.ts');
   try {
     await run('gfs2_grow', [sr.path], { timeout: growTimeout });
   } catch (error) {

@@ -14,7 +14,6 @@ import type { Catalog } from '../../store/catalog.ts';
 import { recordKnownFormat, removeKnownFormat } from '../../store/known-formats.ts';
 import { changeLabel } from './device-label.ts';
 import { mountPath } from './mounts.ts';
-import { loadCluster } from './parts.ts';
 
 /**
  * This host's record.
@@ -61,7 +60,7 @@ export function refuseDuplicateInitiator(
 
 /** The other hosts that have an SR mounted now, or are mounting it. */
 export async function listSharers({ uuid }: AttachedSr): Promise<readonly ClusterMember[]> {
-  const { lockspaceMembers, requireCluster } = await loadCluster();
+  const { lockspaceMembers, requireCluster } = await import('../../../cluster/index.ts');
   const { nodeId } = await requireCluster();
   const members = await lockspaceMembers(filesystemName(uuid));
   return members.filter((member) => member.nodeId !== nodeId);

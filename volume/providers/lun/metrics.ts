@@ -7,7 +7,6 @@ import type { LunUse } from '../driver/transport.ts';
 import { readLockStatistics } from './lock-statistics.ts';
 import { findLunUse } from './lun-use.ts';
 import { findMount } from './mounts.ts';
-import { loadCluster } from './parts.ts';
 import { transportOf } from './transports.ts';
 
 /** Metrics of the storage below an attached SR. */
@@ -29,7 +28,7 @@ async function countPaths(use: LunUse, mounted: string | undefined): Promise<Sto
 }
 
 async function findLocks({ lockTable }: LunUse): Promise<LockMetrics> {
-  const { isGoingOn } = await loadCluster();
+  const { isGoingOn } = await import('../../../cluster/index.ts');
   const statistics = readText(`/sys/kernel/debug/gfs2/${lockTable}/sbstats`);
   return {
     stopped: !isGoingOn(splitLockTable(lockTable).filesystem),

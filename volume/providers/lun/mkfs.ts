@@ -4,7 +4,6 @@ import { writeDevice } from '../../../scsi/disks/device-io.ts';
 import { PluginError } from '../../../src/smapi/errors.ts';
 import { commonFormat } from '../../layout/gfs2-format.ts';
 import { journalCount, journalSize } from '../../layout/journals.ts';
-import { loadCommands } from './parts.ts';
 
 /** Milliseconds. mkfs.gfs2 writes every block of every journal. */
 const mkfsTimeout = 900_000;
@@ -29,7 +28,7 @@ export async function clearTraces(device: string, size: bigint, before: number):
 
 /** Frees the old content on the array, if the array supports that. */
 export async function discard(device: string): Promise<void> {
-  const { run } = await loadCommands();
+  const { run } = await import('../../../src/commands/run.ts');
   await run('blkdiscard', ['-o', String(headLength), device], { timeout: discardTimeout }).catch(() => {});
 }
 
@@ -49,7 +48,7 @@ export async function makeFilesystem(
     ...['-K', '-O', '-q', '-p', 'lock_dlm', '-t', lockTable, '-U', uuid],
     ...['-j', String(journalCount), '-J', String(journalSize(size)), device],
   ];
-  const { run } = await loadCommands();
+  const { run } = await import('../../../src/commands/run.ts');
   // mkfs.gfs2 must die with this process, because it would overwrite the work of the next call.
   const make = (more: readonly string[]): Promise<unknown> =>
     run('mkfs.gfs2', [...more, ...args], { timeout: mkfsTimeout, diesWithUs: true });

@@ -18,7 +18,6 @@ import {
   superblockOffset,
 } from '../../layout/gfs2-superblock.ts';
 import { findMount, mountPath } from './mounts.ts';
-import { loadCluster, loadCommands } from './parts.ts';
 import { mounterOf, processesIn } from './users.ts';
 
 /**
@@ -53,13 +52,13 @@ const lazyTimes = (1 << 10) | (1 << 11) | (1 << 25);
 export async function mountSr(device: string, uuid: string, lockTable: string): Promise<string> {
   const path = mountPath(uuid);
   makeMountPoint(path);
-  const { prepareLockspace } = await loadCluster();
+  const { prepareLockspace } = await import('../../../cluster/index.ts');
   await prepareLockspace();
   const end = performance.now() + mountTimeout;
   const isFree = await waitUntil(() => mounterOf(path) === undefined, { timeout: mountTimeout, every: 500 });
   if (!isFree) throw await waiting(uuid, lockTable, mounterOf(path));
   if (findMount(path)?.type === 'gfs2') return path;
-  const { run } = await loadCommands();
+  const { run } = await import('../../../src/commands/run.ts');
   try {
     await run('mount', ['-t', 'gfs2', '-o', options, device, path], { timeout: end - performance.now() });
   } catch (error) {
@@ -104,7 +103,7 @@ async function waiting(uuid: string, lockTable: string, stuck: number | undefine
 
 /** Explains why a filesystem's lockspace waits, without a full stop; undefined if it does not wait. */
 export async function explainWait(lockTable: string): Promise<string | undefined> {
-  const { lockspaceWait } = await loadCluster();
+  const { lockspaceWait } = await import('../../../cluster/index.ts');
   try {
     const sentence = await lockspaceWait(splitLockTable(lockTable).filesystem);
     return sentence?.replace(/\.$/, '');
@@ -129,7 +128,7 @@ export async function unmountSr(uuid: string): Promise<void> {
 }
 
 async function unmount(uuid: string, path: string): Promise<void> {
-  const { run } = await loadCommands();
+  const { run } = await import('../../../src/commands/run.ts');
   const end = performance.now() + passingUse;
   for (;;) {
     try {

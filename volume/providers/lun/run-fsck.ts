@@ -3,7 +3,6 @@ import { preload } from '../../../src/commands/preload.ts';
 import { formatSize } from '../../../src/size.ts';
 import { PluginError } from '../../../src/smapi/errors.ts';
 import type { FsckOutput, FsckResult } from '../driver/index.ts';
-import { loadCommands } from './parts.ts';
 
 /** Milliseconds. The time grows with the used space, and can be many hours. */
 const timeout = 14 * 24 * 3_600_000;
@@ -38,7 +37,7 @@ export async function runFsck(
   repairs: boolean,
   { onLine, signal }: FsckOutput,
 ): Promise<FsckResult> {
-  const { run } = await loadCommands();
+  const { run } = await import('../../../src/commands/run.ts');
   let rest = '';
   try {
     const { exitCode } = await run('sh', ['-c', script, 'fsck.gfs2', repairs ? '-y' : '-n', device], {
