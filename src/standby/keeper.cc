@@ -2,6 +2,8 @@
 // standing-by process (stand-by.ts), over that process's own socket. The process sends `t` when it has taken
 // the caller, and `i` when it is idle again. A message without a caller makes the process prepare itself. A
 // process ends when its socket closes.
+//
+// A fork of a loaded process is no alternative, because V8's threads do not survive a fork.
 #include "keeper.h"
 
 #include <limits.h>
