@@ -32,8 +32,10 @@ namespace {
 // maximum also applies while the processors are busy, because a new process would slow down the running ones.
 constexpr long kWaitPerProcess = 25;
 constexpr long kMaxWait = 500;
-// If all processes are busy for this time, another one starts even if no caller waits.
+// If all processes are busy for this time, another one starts even if no caller waits. On an overloaded host
+// each call takes longer, so the time of kSpareStarts starts counts there.
 constexpr long kSpareAfter = 250;
+constexpr long kSpareStarts = 3;
 // Time until an idle process ends while another one is idle, too. The last idle process stays for kFirstLimit
 // multiplied by the square of the number of calls, up to kIdleLimit. So single calls, each from its own
 // session, do not fill the memory with keepers.
@@ -47,6 +49,9 @@ constexpr long kPause = 1'000;
 // Time for a process to react. A process that is stopped by a signal has much less.
 constexpr long kAnswerLimit = 10'000;
 constexpr long kStoppedLimit = 50;
+// Time for a process to start or to prepare itself. If an overloaded host missed it, each call there would
+// cost two starts. Callers do not wait that long.
+constexpr long kStartLimit = 120'000;
 constexpr int kTick = 1'000;
 
 enum class State {
@@ -184,7 +189,8 @@ class Keeper {
   void EndStopped() const {
     for (const Process& each : processes_) {
       const long time = each.state < State::kIdle ? Now() - each.since : 0;
-      if (time >= kAnswerLimit || (time >= kStoppedLimit && !IsRunning(each.pid))) kill(each.pid, SIGKILL);
+      const long limit = each.state == State::kAsked ? kAnswerLimit : kStartLimit;
+      if (time >= limit || (time >= kStoppedLimit && !IsRunning(each.pid))) kill(each.pid, SIGKILL);
     }
   }
 
@@ -196,7 +202,8 @@ class Keeper {
     if (Has(State::kIdle) || Has(State::kStarting)) return true;
     if (!crowded) {
       const long called = Now() - called_;
-      return Has(State::kPreparing) || called < kSpareAfter || called >= kSurplusLimit || Start();
+      const long spare_after = std::max(kSpareAfter, kSpareStarts * start_time_);
+      return Has(State::kPreparing) || called < spare_after || called >= kSurplusLimit || Start();
     }
     const long wait = kWaitPerProcess * static_cast<long>(processes_.size());
     return Now() - quiet_ < (ProcessorsAreBusy() ? kMaxWait : std::min(wait, kMaxWait)) || Start();

@@ -8,6 +8,7 @@ import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from
 import { linkTarget, processState, readLines, readText } from '../../src/proc.ts';
 import { entryFile, installedRoot, volumePluginFolder } from '../support/installation.ts';
 import { copyInstallation, volumeBundle } from '../support/installed-copy.ts';
+import { long } from '../support/long.ts';
 import { findStandby } from '../support/standby.ts';
 import { type Ended, readAnswer, runProcess } from '../support/xapi.ts';
 
@@ -294,6 +295,22 @@ sys.stdin.read()`;
   expect(keepers()).toHaveLength(1);
   other.stdin.end();
   await once(other, 'close');
+});
+
+it('take later calls on a host so slow that the first caller gave up', long, async () => {
+  const root = join(folder, 'root');
+  copyInstallation(root);
+  const [program, gate] = [join(root, 'usr/libexec/gfs2-iscsi-sr/standby.cjs'), join(folder, 'gate')];
+  const wait = `while (require('node:fs').existsSync(${JSON.stringify(gate)})) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 50);`;
+  writeFileSync(gate, '');
+  writeFileSync(program, `${wait}\n${readText(program)}`);
+  const first = query(['--json'], request, {}, root);
+  await until(() => standing().length > 0);
+  const [slow] = standing();
+  expect((await first).exitCode).toBe(0);
+  rmSync(gate);
+  expect((await query(['--json'], request, {}, root)).exitCode).toBe(0);
+  expect(standing()).toContain(slow);
 });
 
 it('are of the version that is installed, and go with the plugin', async () => {
