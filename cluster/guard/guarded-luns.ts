@@ -9,6 +9,7 @@ import { makeHostFolder } from '../../src/own-folder.ts';
 import type { Key } from '../reservations/index.ts';
 
 const folder = (): string => `${hostPaths.run}/guarded`;
+const replacements = (): string => `${hostPaths.run}/replaced`;
 
 /** The keys by the LUNs' SCSI ids. */
 export function readGuardedLuns(): ReadonlyMap<string, Key> {
@@ -28,6 +29,21 @@ function noteGuardedLun(scsiId: string, key: Key): void {
 
 function forgetGuardedLun(scsiId: string): void {
   rmSync(`${folder()}/${scsiId}`, { force: true });
+  rmSync(`${replacements()}/${scsiId}`, { force: true });
+}
+
+function noteReplacement(scsiId: string, sentence: string): void {
+  makeHostFolder(replacements());
+  writeFileAtomically(`${replacements()}/${scsiId}`, `${sentence}\n`);
+}
+
+function readReplacement(scsiId: string): string | undefined {
+  try {
+    return readFileSync(`${replacements()}/${scsiId}`, 'utf8').trim();
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined;
+    throw error;
+  }
 }
 
 /** These functions as an object, for monitors in tests. */
@@ -35,10 +51,15 @@ export interface GuardedLuns {
   read(): ReadonlyMap<string, Key>;
   note(scsiId: string, key: Key): void;
   forget(scsiId: string): void;
+  /** Notes that a path has led to another LUN. A later monitor may find the mapping repaired, and must not resume the writes. */
+  noteReplacement(scsiId: string, sentence: string): void;
+  readReplacement(scsiId: string): string | undefined;
 }
 
 export const guardedLuns: GuardedLuns = {
   read: readGuardedLuns,
   note: noteGuardedLun,
   forget: forgetGuardedLun,
+  noteReplacement,
+  readReplacement,
 };

@@ -2,7 +2,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { log } from '../../src/posix/log.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
-import type { GuardedLuns } from '../guard/guarded-luns.ts';
 import { forgetFence, type Key, leaveLun, readRegistrations, takeFromLun } from '../reservations/index.ts';
 import { keyOf } from '../reservations/keys.ts';
 import type { Times } from '../witness/times.ts';
@@ -13,7 +12,6 @@ import { WatchedLun } from './watched-lun.ts';
 
 export interface LunEntryHost extends LunKeeperHost {
   readonly times: Times;
-  readonly guarded: GuardedLuns;
   /** Closes the paths to a LUN. */
   leavePaths(scsiId: string): Promise<void>;
 }

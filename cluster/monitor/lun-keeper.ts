@@ -1,6 +1,7 @@
 /** Reads this host's LUNs, and carries out the decision there: heartbeats, registrations, reservations and fences. */
 import { log } from '../../src/posix/log.ts';
 import { messageOf } from '../../src/text/error-message.ts';
+import type { GuardedLuns } from '../guard/guarded-luns.ts';
 import type { GuardedLun } from '../guard/requests.ts';
 import { type LunPath, preempt, readRegistrations, reserve } from '../reservations/index.ts';
 import { keyBeside } from '../reservations/keys.ts';
@@ -12,6 +13,7 @@ import type { Referee } from './referee.ts';
 import type { WatchedLun } from './watched-lun.ts';
 
 export interface LunKeeperHost {
+  readonly guarded: GuardedLuns;
   /** The current paths of this host to a LUN. */
   pathsTo(scsiId: string): readonly LunPath[];
   /** Lets multipathd use only the paths with these names, without waiting for that. Fake hosts may lack it. */
@@ -60,10 +62,7 @@ export class LunKeeper {
     const { scsiId, key, heartbeat } = lun;
     const [paths, { durable }] = [this.#host.pathsTo(scsiId), heartbeat];
     const answers = await lun.reader
-      .read(paths, key, lun.unprovenSince !== undefined, () => {
-        log('error', `this host suspends its writes: ${lun.reader.replacement}`);
-        this.#referee.decide();
-      })
+      .read(paths, key, lun.unprovenSince !== undefined, (sentence) => this.#noteReplacement(lun, sentence))
       .catch((error: unknown) => {
         lun.silence = { since: lun.silence?.since ?? began, why: messageOf(error) };
         throw error;
@@ -90,6 +89,18 @@ export class LunKeeper {
       (await heartbeat.write(paths, answers, view, this.#referee.configured, content)) ||
       lun.own === undefined
     );
+  }
+
+  #noteReplacement(lun: WatchedLun, sentence: string): void {
+    log('error', `this host suspends its writes: ${sentence}`);
+    this.#referee.decide();
+    // A slow path can answer after the release of its LUN.
+    if (this.#referee.luns.get(lun.scsiId) !== lun || lun.isJoining) return;
+    try {
+      this.#host.guarded.noteReplacement(lun.scsiId, sentence);
+    } catch (error) {
+      log('error', `do not restart the monitor, because it has not noted that: ${messageOf(error)}`);
+    }
   }
 
   /**

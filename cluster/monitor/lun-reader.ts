@@ -39,14 +39,14 @@ export class LunReader {
     paths: readonly LunPath[],
     own: Key,
     isThorough: boolean,
-    onReplaced: () => void,
+    onReplaced: (sentence: string) => void,
   ): Promise<Answers> {
     const [began, last, untried] = [performance.now(), this.#last, new Set(paths)];
     const identify = (path: LunPath): Promise<void> =>
       requireSameLun(path).catch((error: unknown) => {
         if (isReplaced(error)) {
           this.replacement ??= error.message;
-          onReplaced();
+          onReplaced(this.replacement);
         }
         throw error;
       });

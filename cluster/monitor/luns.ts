@@ -46,8 +46,11 @@ export class Luns {
     this.#keeper = new LunKeeper(host, contact, this.referee);
     this.fencing = new LunFencing(host, contact, this.#keeper, this.referee);
     this.#entry = new LunEntry(host, contact, this.#keeper, this.referee);
-    for (const [scsiId, key] of host.guarded.read())
-      this.referee.luns.set(scsiId, new WatchedLun(scsiId, key, false));
+    for (const [scsiId, key] of host.guarded.read()) {
+      const lun = new WatchedLun(scsiId, key, false);
+      lun.reader.replacement = host.guarded.readReplacement(scsiId);
+      this.referee.luns.set(scsiId, lun);
+    }
   }
 
   get #guarded(): readonly WatchedLun[] {

@@ -237,6 +237,26 @@ describe("an array gives the LUN's number to another LUN", () => {
     await luns.release('lun1');
   });
 
+  it('and its own is back while the monitor restarts: the host is reset', async () => {
+    const before = startHost([a, b], async () => [1]);
+    await before.guard('lun1');
+    a.lun = new FakeLun('foreign');
+    await before.reach('lun1');
+    await turn();
+    a.lun = lun;
+    const { luns, kernel } = startNode([a, b], async () => [1]);
+    await luns.reach('lun1');
+    expect(kernel).toEqual({
+      isSuspended: true,
+      resets: [expect.stringContaining('may have used another LUN')],
+    });
+    await luns.release('lun1');
+    await luns.guard('lun1');
+    const later = startHost([a, b], async () => [1]);
+    expect(await later.reach('lun1')).toEqual({ done: ['lun1'], failed: {} });
+    await later.release('lun1');
+  });
+
   it('before an attach, which is refused', async () => {
     const foreign = new FakeLun('foreign');
     b.lun = foreign;

@@ -10,7 +10,13 @@ afterEach(() => vi.useRealTimers());
 
 /** Node 2 of two, which is registered on the LUN and in contact with node 1. */
 function startHost(pathsTo: () => readonly LunPath[]) {
-  const guarded = { read: () => new Map([['lun1', key]]), note: () => {}, forget: () => {} };
+  const guarded = {
+    read: () => new Map([['lun1', key]]),
+    note: () => {},
+    forget: () => {},
+    noteReplacement: () => {},
+    readReplacement: () => undefined,
+  };
   const { contact, luns, kernel } = startLoneMonitor({ hosts: [1, 2], self: 2, guarded, pathsTo });
   return { contact, luns, resets: kernel.resets };
 }

@@ -26,6 +26,7 @@ export class SimulatedHost {
   readonly guests = new Map<string, Guest>();
   /** The LUNs that the monitor has noted in this boot. */
   readonly guarded = new Map<string, Key>();
+  readonly replacements = new Map<string, string>();
   isAlive = false;
   /** Whether it is off until {@link start} is called. */
   staysOff = true;
@@ -98,6 +99,7 @@ export class SimulatedHost {
     this.#isShuttingDown = false;
     this.#thaw = undefined;
     this.guarded.clear();
+    this.replacements.clear();
     for (const each of pool.luns) {
       // New sessions have no registrations. The array keeps those of the old sessions.
       const names = ['a', 'b'].map((port) => `host${this.life} ${port} ${each.id}`);

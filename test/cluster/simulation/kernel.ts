@@ -14,7 +14,7 @@ const toolTime = 300;
 
 export function kernelOf(pool: Pool, host: SimulatedHost, process: Process): Host {
   const { corosync } = pool;
-  const { id, guarded } = host;
+  const { id, guarded, replacements } = host;
   const running = (): Promise<void> => new Promise((resolve) => process.whenRunning(resolve));
   const setSuspended = async (scsiId: string, isSuspended: boolean): Promise<void> => {
     await running();
@@ -37,7 +37,9 @@ export function kernelOf(pool: Pool, host: SimulatedHost, process: Process): Hos
     guarded: {
       read: () => new Map(guarded),
       note: (scsiId, key) => process.whenRunning(() => guarded.set(scsiId, key)),
-      forget: (scsiId) => process.whenRunning(() => guarded.delete(scsiId)),
+      forget: (scsiId) => process.whenRunning(() => guarded.delete(scsiId) && replacements.delete(scsiId)),
+      noteReplacement: (scsiId, sentence) => process.whenRunning(() => replacements.set(scsiId, sentence)),
+      readReplacement: (scsiId) => replacements.get(scsiId),
     },
     async joinGroup() {
       await running();
