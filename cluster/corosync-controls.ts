@@ -14,11 +14,12 @@ export async function stopWaiting(): Promise<void> {
   await change('corosync-cmapctl', ['-s', 'runtime.force_gather', 'str', 'yes']);
 }
 
-/** The hosts that corosync reaches by any network. */
-export async function askHeard(): Promise<readonly number[]> {
+/** The hosts that corosync reaches by one network, or by any. */
+export async function askHeard(link?: number): Promise<readonly number[]> {
   const statistics = await change('corosync-cmapctl', ['-m', 'stats', 'stats.knet']);
-  const links = statistics.matchAll(/^stats\.knet\.node(\d+)\.link\d+\.connected \(\w+\) = 1$/gm);
-  return [...new Set([...links].map(([, host]) => Number(host)))];
+  const links = statistics.matchAll(/^stats\.knet\.node(\d+)\.link(\d+)\.connected \(\w+\) = 1$/gm);
+  const chosen = [...links].filter(([, , number]) => link === undefined || Number(number) === link);
+  return [...new Set(chosen.map(([, host]) => Number(host)))];
 }
 
 /** Lowers the expected votes on all present hosts. This also ends `wait_for_all`. Hosts that return raise them again. */

@@ -39,6 +39,11 @@ export class Election {
     return await this.#proposal;
   }
 
+  /** Whether this host has the role, but other hosts could manage the pool and this one cannot. Rejects if that is unknown. */
+  async isUnreachable(): Promise<boolean> {
+    return this.isCoordinator && (await this.#cluster.isManagedWithoutSelf());
+  }
+
   /** Releases the role. This host's xapi must have stopped. */
   resign(): void {
     this.#resignedAt = performance.now();

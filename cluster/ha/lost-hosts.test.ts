@@ -52,6 +52,7 @@ async function watch({ own, lost, hasKey, silence, isAllStorageFenced = async ()
     ask: async () => {},
     tell: async () => {},
     hasAllMessages: async () => true,
+    isManagedWithoutSelf: async () => false,
     lastReading: () => ({
       at: performance.now(),
       hosts: hasKey ? [2] : [],

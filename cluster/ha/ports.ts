@@ -68,4 +68,6 @@ export interface HaCluster {
   /** Whether this host has received all messages of its peers. False if corosync hangs or has stopped. */
   hasAllMessages(): Promise<boolean>;
   lastReading(scsiId: string): KeyReading | undefined;
+  /** Whether most of the online hosts have the management network, and this one does not. Rejects if that is unknown. */
+  isManagedWithoutSelf(): Promise<boolean>;
 }

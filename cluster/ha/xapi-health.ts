@@ -1,4 +1,7 @@
-/** Restarts a xapi that has died or hangs. If that does not help on the coordinator, another host gets its role. VMs keep running. */
+/**
+ * Restarts a xapi that has died or hangs. Another host gets the coordinator's role if that does not help, or if the coordinator alone has
+ * lost the management network. VMs keep running.
+ */
 
 import { log } from '../../src/posix/log.ts';
 import { rest } from '../../src/wait.ts';
@@ -21,18 +24,26 @@ export async function followXapi(
   signal: AbortSignal,
 ): Promise<void> {
   const isWatched = (): boolean => !signal.aborted && replica.own?.phase === 'armed' && replica.own.isStarted;
-  let failures = 0;
+  let [failures, isolations] = [0, 0];
   while (!signal.aborted) {
     await rest(xapi.interval, signal);
     try {
       failures = isWatched() && !(await xapi.isHealthy()) && isWatched() ? failures + 1 : 0;
+      const hasHeir = (): boolean => replica.others.some(({ phase }) => phase === 'armed');
+      // The cluster cannot answer while it waits for a host. The role then stays.
+      const isIsolated = isWatched() && hasHeir() && (await election.isUnreachable().catch(() => false));
+      isolations = isIsolated && isWatched() ? isolations + 1 : 0;
+      // One check is not enough, because the ports of a switch return one after the other.
+      if (isolations > 1)
+        log('warning', "this host has lost the management network, and gives up the coordinator's role");
       // The pauses between restarts double, so that a slow xapi can finish its start.
-      if (!Number.isInteger(Math.log2(failures))) continue;
-      log('warning', 'xapi does not answer, and is restarted');
+      else if (Number.isInteger(Math.log2(failures)))
+        log('warning', 'xapi does not answer, and is restarted');
+      else continue;
       const hasEnded = await xapi.stop();
-      if (failures > 1 && election.isCoordinator && replica.others.some(({ phase }) => phase === 'armed')) {
+      if (Math.max(failures, isolations) > 1 && election.isCoordinator && hasHeir()) {
         if (hasEnded) election.resign();
-        else reset("Its xapi hangs and cannot be stopped, but has the coordinator's role");
+        else reset("Its xapi cannot be stopped, but has the coordinator's role");
       }
       await xapi.start();
     } catch (error) {

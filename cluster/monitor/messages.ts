@@ -14,6 +14,8 @@ export type Task =
   | { readonly reach: string }
   /** Start a worker of gfs2-sr pool validate, for a process group. */
   | { readonly validate: string }
+  /** Check if another host answers on the management network. */
+  | { readonly management: true }
   | HaTask
   | StalemateTask
   | MembersTask;
@@ -69,6 +71,7 @@ function isTask(task: unknown): task is Task {
     ('goesOn' in task && typeof task.goesOn === 'number') ||
     ('adopt' in task && typeof task.adopt === 'object') ||
     ('ha' in task && (task.ha === null || isHaState(task.ha))) ||
+    'management' in task ||
     'recount' in task
   );
 }

@@ -30,6 +30,8 @@ const doubtMemory = 20_000;
 /** Between two checks of the member list, and after a host has joined or left. */
 const membersInterval = 20_000;
 const changePause = 1_000;
+/** The first network of a pool's cluster is xapi's (pool/plan.ts). */
+const managementLink = 0;
 
 export class Monitor {
   readonly members: Members;
@@ -65,6 +67,9 @@ export class Monitor {
       tell: (task) => contact.inTouch().peers.tell(task),
       hasAllMessages: () => contact.hasAllMessages(),
       lastReading: (scsiId) => this.luns.lastReading(scsiId),
+      isManagedWithoutSelf: async () =>
+        !(await this.#hasManagement()) &&
+        (await contact.inTouch().peers.findManaged()).length * 2 > contact.quorum.present.size,
     });
     const ha = this.#ha;
     this.luns.referee.leases = () => ha.leases;
@@ -183,6 +188,12 @@ export class Monitor {
     await this.#contact.inTouch().peers.ask({ validate: group });
   }
 
+  /** Whether another host answers on the management network. */
+  async #hasManagement(): Promise<boolean> {
+    const { nodeId } = this.#contact.inTouch().facts;
+    return (await this.#host.askHeard(managementLink)).some((host) => host !== nodeId);
+  }
+
   /** Whether corosync had the hosts of its configuration when it was last asked. */
   #isInStep(): boolean {
     const running = (this.#contact.facts?.members ?? []).map(({ nodeId }) => nodeId);
@@ -217,10 +228,16 @@ export class Monitor {
   }
 
   async #takeNote(
-    task: MembersTask | StalemateTask | HaTask | { readonly validate: string },
+    task:
+      | MembersTask
+      | StalemateTask
+      | HaTask
+      | { readonly validate: string }
+      | { readonly management: true },
   ): Promise<Outcome> {
     try {
       const { facts } = this.#contact.inTouch();
+      if ('management' in task) return { done: (await this.#hasManagement()) ? ['host'] : [], failed: {} };
       if ('goesOn' in task) await this.stalemate.handle(task, facts.nodeId);
       else if ('adopt' in task) await this.members.adopt(task.adopt, facts.nodeId);
       else if ('ha' in task) await this.#ha?.replica.receive(task);

@@ -110,6 +110,15 @@ export class Peers {
     return [...(await this.#runRound({ register: scsiId })).doneBy];
   }
 
+  /**
+   * Returns the hosts that reach another host by the management network.
+   *
+   * @throws PluginError `HostFailed`.
+   */
+  async findManaged(): Promise<readonly number[]> {
+    return [...(await this.#runRound({ management: true })).doneBy];
+  }
+
   async #runRound(task: Task): Promise<Round> {
     const id = randomUUID();
     const end = Promise.withResolvers<void>();
@@ -241,7 +250,8 @@ function failure(task: Task, why: string): PluginError {
     );
   }
   if ('reach' in task) return new PluginError('LunSilent', `No host reaches the LUN ${task.reach} (${why}).`);
-  if ('validate' in task) return new PluginError('HostFailed', `Not all hosts take part (${why}).`);
+  if ('validate' in task || 'management' in task)
+    return new PluginError('HostFailed', `Not all hosts take part (${why}).`);
   if ('ha' in task)
     return new PluginError('HaNotShared', `Not all hosts have the state of high availability (${why}).`);
   if ('goesOn' in task)

@@ -12,8 +12,8 @@ export interface RingHost {
   setConsensus(milliseconds: number | undefined): Promise<void>;
   /** Makes corosync form a ring of the hosts that it hears now. */
   stopWaiting(): Promise<void>;
-  /** The hosts that corosync reaches by any network. */
-  askHeard(): Promise<readonly number[]>;
+  /** The hosts that corosync reaches by one network, or by any. */
+  askHeard(link?: number): Promise<readonly number[]>;
   /** Stops dlm_controld for a while, or lets it continue. */
   holdDlm(isHeld: boolean): void;
   /** Lowers the expected votes, which gives quorum to that many hosts. */

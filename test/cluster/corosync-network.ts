@@ -50,12 +50,13 @@ const libcpg = ['libcpg.so.4', 'libqb.so.100', 'libcorosync_common.so.4'];
 /**
  * @param token milliseconds without a sign of life until a host counts as lost.
  * @param members how many of the hosts are in the cluster, and run corosync; all unless given.
+ * @param links 2 lets corosync use the storage's network, too.
  */
 export async function startCorosyncNetwork(
   count: number,
-  { token = 1000, members = count }: { readonly token?: number; readonly members?: number } = {},
+  { token = 1000, members = count, links = 1 } = {},
 ): Promise<CorosyncNetwork> {
-  const network = new Network(count, token, members);
+  const network = new Network(count, token, members, links);
   try {
     await network.build();
   } catch (error) {
@@ -71,14 +72,16 @@ class Network implements CorosyncNetwork {
   readonly #corosyncs = new Map<number, Corosync>();
   readonly #hosts: readonly number[];
   readonly #token: number;
+  readonly #links: number;
   readonly #members: readonly number[];
   /** Processes whose namespaces are those of the switch (0) and of the hosts. */
   readonly #places: ChildProcess[] = [];
 
-  constructor(count: number, token: number, members: number) {
+  constructor(count: number, token: number, members: number, links: number) {
     this.#hosts = Array.from({ length: count }, (_, index) => index + 1);
     this.#members = this.#hosts.slice(0, members);
     this.#token = token;
+    this.#links = links;
   }
 
   async build(): Promise<void> {
@@ -118,7 +121,7 @@ class Network implements CorosyncNetwork {
       await this.#configure(host, 'ip link set eth0 up');
       await this.#configure(0, `ip link add storage${host} type veth peer name eth1 netns ${place.pid}`);
       await this.#configure(0, `ip link set storage${host} master storage up`);
-      await this.#configure(host, `ip address add 198.51.100.${host}/24 dev eth1`);
+      await this.#configure(host, `ip address add ${secondAddressOf(host)}/24 dev eth1`);
       await this.#configure(host, 'ip link set eth1 up');
       writeFileSync(`/proc/${place.pid}/root${corosyncConf}`, this.#configuration());
     }
@@ -229,7 +232,11 @@ class Network implements CorosyncNetwork {
   }
 
   #configuration(): string {
-    const nodes = this.#members.map((id) => ({ id, name: `host${id}`, addresses: [addressOf(id)] }));
+    const nodes = this.#members.map((id) => ({
+      id,
+      name: `host${id}`,
+      addresses: [addressOf(id), secondAddressOf(id)].slice(0, this.#links),
+    }));
     return formTestConf({ name: 'test', token: this.#token, nodes });
   }
 }
@@ -245,6 +252,10 @@ export function formTestConf(parts: Pick<ClusterConfiguration, 'name' | 'token' 
 /** Where a host is reached by the others. */
 export function addressOf(host: number): string {
   return `192.0.2.${host}`;
+}
+
+function secondAddressOf(host: number): string {
+  return `198.51.100.${host}`;
 }
 
 /** A program of the unpacked packages, by their own loader; any other as it is. */

@@ -74,6 +74,22 @@ describe.concurrent('lost hosts', () => {
     expect(await one.hostsWith('master')).toEqual([winner.number]);
   });
 
+  test(
+    'a coordinator that loses only its management network passes the role on, and keeps running',
+    long,
+    async () => {
+      await using pool = await startFakeHaPool({ links: 2 });
+      const [one, two, three] = pool.hosts;
+      await pool.enable();
+      await pool.network.cut(1);
+      const winner = await elect([two, three]);
+      expect(await one.call('ha_propose_master')).toBe('FALSE');
+      expect(await one.hostsWith('master')).toEqual([winner.number]);
+      expect(await winner.hostsWith('liveness')).toEqual([1, 2, 3]);
+      await eventually(async () => expect(await one.shell('cat /run/xapi-starts')).toBe('start\n'));
+    },
+  );
+
   test('after a power cut of all hosts, two replace the coordinator that stays off', long, async () => {
     await using pool = await startFakeHaPool();
     const [, two, three] = pool.hosts;

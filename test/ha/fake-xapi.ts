@@ -126,10 +126,10 @@ export interface FakeHaPool extends AsyncDisposable {
   enable(): Promise<void>;
 }
 
-export async function startFakeHaPool(): Promise<FakeHaPool> {
+export async function startFakeHaPool({ links = 1 } = {}): Promise<FakeHaPool> {
   await using open = new AsyncDisposableStack();
   // A busy machine must not make corosync lose a host.
-  const network = open.use(await startCorosyncNetwork(numbers.length, { token: 3_000 }));
+  const network = open.use(await startCorosyncNetwork(numbers.length, { token: 3_000, links }));
   const port = await startArray(network);
   const hosts = numbers.map((number) => new FakeXapi(network, number, port)) as [
     FakeXapi,

@@ -38,6 +38,10 @@ export function shuffled({ hosts, random }: Pool): readonly SimulatedHost[] {
   return keyed.sort((a, b) => a.key - b.key).map(({ host }) => host);
 }
 
+function findCoordinator({ hosts }: Pool): SimulatedHost | undefined {
+  return hosts.find(({ toolstack }) => toolstack?.isCoordinator);
+}
+
 async function shutDown(pool: Pool, host: SimulatedHost): Promise<void> {
   void host.shutDown(never);
   for (let seconds = 0; host.isAlive && seconds < 60; seconds++) await pool.clock.run(1_000);
@@ -118,9 +122,35 @@ export const cases: Readonly<Record<string, Case>> = {
   'the coordinator loses power during its shutdown': {
     applies: ({ haTimeout }) => haTimeout !== undefined,
     async run(pool) {
-      const host = pool.hosts.find(({ toolstack }) => toolstack?.isCoordinator);
+      const host = findCoordinator(pool);
       void host?.toolstack?.shutDown().then(() => host.end(never));
       await pool.clock.run(30_000);
+    },
+  },
+  'the coordinator loses only its management network': {
+    applies: ({ haTimeout }) => haTimeout !== undefined,
+    async run(pool) {
+      const host = findCoordinator(pool) as SimulatedHost;
+      host.hasManagement = false;
+      await pool.clock.run(150_000);
+      const now = findCoordinator(pool);
+      // Neither of two hosts knows whose cable is cut.
+      if (now === undefined || (now === host) !== pool.isPair)
+        pool.fault(`the role has gone from host${host.id} to host${now?.id}`);
+      host.hasManagement = true;
+    },
+  },
+  "the management switch restarts, and the coordinator's port returns last": {
+    applies: ({ haTimeout }) => haTimeout !== undefined,
+    async run(pool) {
+      const last = findCoordinator(pool) as SimulatedHost;
+      for (const host of pool.hosts) host.hasManagement = false;
+      await pool.clock.run(200_000);
+      for (const host of pool.hosts) host.hasManagement = host !== last;
+      await pool.clock.run(55_000);
+      last.hasManagement = true;
+      await pool.clock.run(70_000);
+      if (findCoordinator(pool) !== last) pool.fault(`host${last.id} has lost its role`);
     },
   },
   'the last host runs alone while the others boot behind a broken network': {

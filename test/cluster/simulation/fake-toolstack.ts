@@ -3,6 +3,7 @@ import type { HighAvailability } from '../../../cluster/ha/index.ts';
 import type { LeaseState } from '../../../cluster/ha/lease.ts';
 import type { ScriptResult } from '../../../cluster/ha/scripts.ts';
 import type { HaState } from '../../../cluster/ha/state.ts';
+import { followXapi } from '../../../cluster/ha/xapi-health.ts';
 import type { Monitor } from '../../../cluster/monitor/monitor.ts';
 import { type LivesetHost, parseLiveset, uuidOf } from '../../ha/liveset.ts';
 import type { SimulatedHost } from './host.ts';
@@ -82,7 +83,19 @@ export class FakeToolstack {
       reset,
     });
     this.#ha = ha;
-    ha.follow(signal).catch((error: Error) => pool.fault(`HA of host${host.id} ended: ${error}`));
+    const xapi = {
+      interval: 60_000,
+      isHealthy: async () => true,
+      start: async () => {},
+      stop: async () => {
+        pool.tell(`the monitor of host${host.id} stops its xapi`);
+        if (host.hasManagement) pool.fault(`the xapi of host${host.id} was healthy and is stopped`);
+        this.isCoordinator = false;
+        return true;
+      },
+    };
+    for (const task of [ha.follow(signal), followXapi(ha, xapi, reset, signal)])
+      task.catch((error: Error) => pool.fault(`HA of host${host.id} ended: ${error}`));
   }
 
   /** Follows the power of the host. */

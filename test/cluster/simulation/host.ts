@@ -28,6 +28,8 @@ export class SimulatedHost {
   readonly guarded = new Map<string, Key>();
   readonly replacements = new Map<string, string>();
   isAlive = false;
+  /** False while it has only the cluster's other networks. */
+  hasManagement = true;
   /** Whether it is off until {@link start} is called. */
   staysOff = true;
   /** Whether it was frozen since its start. */

@@ -73,7 +73,10 @@ export function kernelOf(pool: Pool, host: SimulatedHost, process: Process): Hos
     setConsensus: (consensus) => tool((node) => void Object.assign(node, { consensus })),
     stopWaiting: () => tool((node) => corosync.forceGather(node)),
     holdDlm: (isHeld) => process.whenRunning(() => host.dlm && Object.assign(host.dlm, { isHeld })),
-    askHeard: () => tool(() => corosync.heardBy(id)),
+    askHeard: async (link) =>
+      link === 0
+        ? corosync.heardBy(id).filter((other) => host.hasManagement && pool.hosts[other - 1]?.hasManagement)
+        : await tool(() => corosync.heardBy(id)),
     expectVotes: (votes) => tool((node) => corosync.votes.expect(node, votes)),
     pathsTo: (scsiId) =>
       (host.paths.get(scsiId) ?? []).map((path) => ({

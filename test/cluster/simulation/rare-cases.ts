@@ -1,8 +1,10 @@
 /** Orders of faults that random pools seldom meet. Each needs one rule of the monitor that no other case needs. */
+import { FakeLun } from '../fake-lun.ts';
 import { type Case, happen, shuffled } from './cases.ts';
 import { split } from './events.ts';
 import type { SimulatedHost } from './host.ts';
 import type { Pool } from './pool.ts';
+import type { SimulatedPath } from './storage.ts';
 
 const resetsOne = { mayReset: () => 1 };
 
@@ -74,6 +76,22 @@ export const rareCases: Readonly<Record<string, Case>> = {
       await pool.clock.run(240_000);
       repairNetwork();
       repairStorage();
+    },
+  },
+  "a LUN's mapping is repaired while the monitor restarts": {
+    ...resetsOne,
+    async run(pool) {
+      const [victim] = shuffled(pool) as [SimulatedHost];
+      const [{ life }, [path]] = [victim, [...victim.paths.values()].flat() as [SimulatedPath]];
+      const { target } = path;
+      path.target = new FakeLun('foreign');
+      pool.excuses.grant(victim, 'a path had led to another LUN');
+      await pool.clock.run(5_000);
+      path.target = target;
+      victim.startMonitor();
+      await pool.clock.run(5_000);
+      if (victim.isAlive && victim.life === life)
+        pool.fault(`host${victim.id} keeps the cache of another LUN`);
     },
   },
   'hosts are upgraded while one is cut off': {

@@ -146,6 +146,26 @@ export const rules: Readonly<Record<string, Removal>> = {
     'false',
   ],
   'call a host dead only after its lease': ['ha/lost-hosts.ts', '>= state.timeout + margin', '>= 0'],
+  'give up the role without the management network': [
+    'ha/xapi-health.ts',
+    'isIsolated && isWatched()',
+    'false',
+  ],
+  'keep the role if most hosts lack the management network': [
+    'monitor/monitor.ts',
+    '.length * 2 > contact.quorum.present.size',
+    '.length >= 0',
+  ],
+  'keep the role while the ports of a switch return': [
+    'ha/xapi-health.ts',
+    'isolations + 1',
+    'isolations + 2',
+  ],
+  'remember another LUN over a restart of the monitor': [
+    'monitor/luns.ts',
+    'host.guarded.readReplacement(scsiId)',
+    'undefined',
+  ],
   'elect a coordinator only with a quorum': ['ha/election.ts', 'await replica.exchangeBefore(end);', ''],
 };
 
