@@ -10,7 +10,10 @@ export interface Standing {
 }
 
 export function isRingRunning({ now, ring, times }: Facts): boolean {
-  return ring.quorum.present.size > 0 && now - ring.answeredAt < 3 * times.beat;
+  const isRecent = (time: number): boolean => now - time < 3 * times.beat;
+  // After a freeze, the first answers prove nothing. A new ring does.
+  const isProven = isRecent(ring.steadyAt) || isRecent(ring.changedAt);
+  return ring.quorum.present.size > 0 && isRecent(ring.answeredAt) && isProven;
 }
 
 export function findStanding(facts: Facts, luns: readonly Witness[]): Standing {
