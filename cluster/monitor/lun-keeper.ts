@@ -10,7 +10,7 @@ import type { Contact } from './contact.ts';
 import { KeyedMutex } from './keyed-mutex.ts';
 import { isMappedAgain, withFirst } from './lun-reader.ts';
 import type { Referee } from './referee.ts';
-import type { WatchedLun } from './watched-lun.ts';
+import type { BeatOutcome, WatchedLun } from './watched-lun.ts';
 
 export interface LunKeeperHost {
   readonly guarded: GuardedLuns;
@@ -48,7 +48,10 @@ export class LunKeeper {
       for (let step = 0; step < mostSteps && !lun.isReplaced; step += 1) {
         if (this.#referee.luns.get(lun.scsiId) !== lun || lun.own?.state === 'left') return;
         const began = performance.now();
-        lun.noteOutcome(began, await this.#readAndWrite(lun, began, state).catch(() => false));
+        lun.noteOutcome(
+          began,
+          await this.#readAndWrite(lun, began, state).catch(() => ({ hasWorked: false })),
+        );
         if (lun.heartbeat.durable === lun.durable || lun.silence !== undefined) break;
       }
       if (lun.isReplaced) await this.#keepFromOtherLun(lun);
@@ -57,8 +60,11 @@ export class LunKeeper {
     });
   }
 
-  /** Answers whether other hosts can see that this one is alive, if they can at all. */
-  async #readAndWrite(lun: WatchedLun, began: number, state: Slot['state'] | undefined): Promise<boolean> {
+  async #readAndWrite(
+    lun: WatchedLun,
+    began: number,
+    state: Slot['state'] | undefined,
+  ): Promise<BeatOutcome> {
     const { scsiId, key, heartbeat } = lun;
     const [paths, { durable }] = [this.#host.pathsTo(scsiId), heartbeat];
     const answers = await lun.reader
@@ -77,18 +83,16 @@ export class LunKeeper {
       this.#host.admitPaths?.(scsiId, lun.registration.registered);
       if (wasUnproven) step = this.#referee.decideOn(lun);
     }
-    if (step === undefined || step.end !== undefined || lun.isReplaced) return false;
+    if (step === undefined || step.end !== undefined || lun.isReplaced) return { hasWorked: false };
     // A host that may be fenced must not begin a life, because marks name the last one.
-    if (lun.own === undefined && lun.wasMissing) return true;
+    if (lun.own === undefined && lun.wasMissing) return { hasWorked: true };
     const content = {
       ...step.news,
       state: state ?? (lun.isJoining ? 'joining' : 'active'),
       outlivesGap: this.#host.outlivesGap(),
     };
-    return (
-      (await heartbeat.write(paths, answers, view, this.#referee.configured, content)) ||
-      lun.own === undefined
-    );
+    const isWritten = await heartbeat.write(paths, answers, view, this.#referee.configured, content);
+    return { hasWorked: isWritten || lun.own === undefined, hasKey: step.registration === 'keep' };
   }
 
   #noteReplacement(lun: WatchedLun, sentence: string): void {

@@ -8,6 +8,13 @@ import { Heartbeat } from './heartbeat.ts';
 import { type Answers, LunReader } from './lun-reader.ts';
 import { LunRegistration } from './lun-registration.ts';
 
+export interface BeatOutcome {
+  /** Whether other hosts can see that this one is alive, if they can at all. */
+  readonly hasWorked: boolean;
+  /** Whether the reading has shown a valid registration. A dead path can delay the registration of all paths for much longer. */
+  readonly hasKey?: boolean;
+}
+
 /** All times are monotonic. witness/facts.ts describes the fields. */
 export class WatchedLun {
   readonly scsiId: string;
@@ -101,13 +108,13 @@ export class WatchedLun {
     this.provenAt = began;
   }
 
-  /** Notes whether a reading and its heartbeat have worked. */
-  noteOutcome(began: number, hasWorked: boolean): void {
+  /** Notes the result of a reading and its heartbeat. */
+  noteOutcome(began: number, { hasWorked, hasKey }: BeatOutcome): void {
     const { outage } = this;
     const lasts = outage !== undefined && outage.ended === undefined;
     if (!hasWorked && !lasts) this.outage = { began };
     if (hasWorked && lasts) this.outage = { ...outage, ended: performance.now() };
-    if (!hasWorked || this.wasMissing) return;
+    if (!hasWorked || (this.wasMissing && !hasKey)) return;
     this.beatAt = began;
     this.safeAt = Math.max(this.safeAt, began);
   }
