@@ -46,6 +46,8 @@ export const kernelHost: Host = {
   tellFenced,
   startValidation,
   isUndecided: async () => (await askDlm())?.isUndecided === true,
+  mustFence: async (host) =>
+    (await askDlm())?.nodes.some(({ nodeId, needsFencing }) => nodeId === host && needsFencing) === true,
   hasLeftoverLocks,
   reset: resetHost,
   record: (account) => void decisionRecord.add(account),

@@ -17,6 +17,8 @@ export interface Host extends MembersHost, StalemateHost, LunsHost, RingHost {
   /** Joins the group of all monitors; rejects while corosync does not run. */
   joinGroup(): Promise<Group>;
   askCluster(): Promise<ClusterFacts>;
+  /** Whether dlm waits for the fence of a host. Fake hosts may lack it. */
+  mustFence?(host: number): Promise<boolean>;
   /** Sends an alert about a fenced host. */
   tellFenced(host: number): void;
   /** Starts this host's worker of a validation. Fake hosts may lack it. */
@@ -176,7 +178,10 @@ export class Monitor {
 
   /** Asks all hosts to fence a host. */
   async fence(host: number): Promise<void> {
-    const { peers } = this.#contact.inTouch();
+    const { peers, facts } = this.#contact.inTouch();
+    // Only dlm knows of a split that has begun and ended while the monitor restarted. Of more than two hosts, dlm stops one side itself.
+    if (facts.twoNode && this.#contact.quorum.present.has(host) && (await this.#host.mustFence?.(host)))
+      this.#contact.ring.noteDeparture(host);
     await this.luns.fencing.awaitRight(host);
     await peers.ask({ fence: host });
     log('warning', `node ${host} is fenced: it cannot write to any LUN of the cluster`);

@@ -104,13 +104,18 @@ export class Ring implements Omit<RingFacts, 'configured' | 'expectedVotes' | 'i
     const now = performance.now();
     for (const host of this.quorum.present) {
       if (hosts.includes(host)) continue;
-      this.departures.set(host, this.silentSince ?? now);
+      this.noteDeparture(host);
       this.#probing.delete(host);
     }
     this.changedAt = now;
     // A new ring ends the silence.
     this.#pending = [];
     this.quorum.update(hosts, now);
+  }
+
+  /** Notes that a host has been outside of the ring. */
+  noteDeparture(host: number): void {
+    this.departures.set(host, this.silentSince ?? performance.now());
   }
 
   /** Notes that the connection to corosync has ended. The next corosync has its own consensus. */

@@ -58,6 +58,10 @@ export class Dlm {
     );
   }
 
+  mustFence(host: number): boolean {
+    return this.#unfenced.has(host);
+  }
+
   get #mayAct(): boolean {
     const { corosync } = this.#pool;
     return corosync.votes.isQuorate(this.node) && corosync.isRunning(this.node);

@@ -119,7 +119,7 @@ export class SimulatedHost {
 
   /** Starts or restarts the monitor. */
   startMonitor(): void {
-    this.#endMonitor();
+    this.stopMonitor();
     this.#ending = new AbortController();
     const [pool, { signal }] = [this.#pool, this.#ending];
     this.monitorStartedAt = pool.clock.now;
@@ -151,7 +151,7 @@ export class SimulatedHost {
     });
   }
 
-  #endMonitor(): void {
+  stopMonitor(): void {
     this.#ending.abort();
     const node = this.#pool.corosync.nodeOf(this.id);
     if (node !== undefined) this.#pool.corosync.leave(node);
@@ -213,7 +213,7 @@ export class SimulatedHost {
     const { dlm } = this;
     if (dlm !== undefined) dlm.hasLeft = pool.corosync.isRunning(dlm.node);
     pool.tell(`host${this.id} has shut down`);
-    this.#endMonitor();
+    this.stopMonitor();
     pool.corosync.end(this.id, { isClean: true });
     this.end(pause);
   }
@@ -231,8 +231,8 @@ export class SimulatedHost {
     this.#pool.corosync.freeze(this.id, true);
   }
 
-  thaw(): void {
-    this.#pool.corosync.freeze(this.id, false, { hasToken: this.#pool.random.below(2) === 0 });
+  thaw({ hasToken = this.#pool.random.below(2) === 0 } = {}): void {
+    this.#pool.corosync.freeze(this.id, false, { hasToken });
     this.#thaw?.resolve();
     this.#thaw = undefined;
   }

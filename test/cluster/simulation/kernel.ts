@@ -99,6 +99,7 @@ export function kernelOf(pool: Pool, host: SimulatedHost, process: Process): Hos
     leavePaths: async () => {},
     tellFenced: () => {},
     isUndecided: () => tool(() => host.dlm?.isUndecided === true),
+    mustFence: async (other) => host.dlm?.mustFence(other) === true,
     hasLeftoverLocks: async () => !host.hasDlm,
     reset: (why) => process.whenRunning(() => host.reset(why)),
     readRecord: () => undefined,

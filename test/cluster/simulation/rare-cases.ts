@@ -94,6 +94,56 @@ export const rareCases: Readonly<Record<string, Case>> = {
         pool.fault(`host${victim.id} keeps the cache of another LUN`);
     },
   },
+  'hosts split and meet again while their monitors restart': {
+    ...resetsOne,
+    applies: ({ haTimeout }) => haTimeout === undefined,
+    async run(pool) {
+      for (const host of pool.hosts) host.stopMonitor();
+      const end = split(pool, ({ id }) => Number(id === pool.hosts.length));
+      await pool.clock.run(125_000);
+      end();
+      await pool.clock.run(5_000);
+      for (const host of pool.hosts) host.startMonitor();
+    },
+  },
+  'a host that is cut off freezes for a moment while the array restarts': {
+    ...resetsOne,
+    applies: ({ hosts, haTimeout }) => hosts > 2 && haTimeout === undefined,
+    async run(pool) {
+      const [victim, other] = [pool.hosts[0], pool.hosts.at(-1)] as [SimulatedHost, SimulatedHost];
+      const end = split(pool, (host) => Number(host === victim));
+      await pool.clock.run(4_000);
+      const paths = pool.hosts.flatMap((host) => [...host.paths.values()].flat());
+      for (const path of paths) path.state = 'silent';
+      await pool.clock.run(24_000);
+      victim.freeze();
+      await pool.clock.run(5_000);
+      victim.thaw({ hasToken: true });
+      // The victim then finds only one of the other hosts on the LUN.
+      for (const host of [victim, other])
+        for (const path of [...host.paths.values()].flat()) path.state = 'well';
+      await pool.clock.run(10_000);
+      for (const path of paths) path.state = 'well';
+      await pool.clock.run(60_000);
+      end();
+    },
+  },
+  'a host dies, and another one loses a path, its registration and then the storage': {
+    shape: { haTimeout: 15_000 },
+    applies: ({ hosts }) => hosts > 2,
+    async run(pool) {
+      const [dead, victim] = shuffled(pool) as [SimulatedHost, SimulatedHost];
+      const [first, second] = [...victim.paths.values()].flat() as [SimulatedPath, SimulatedPath];
+      dead.end(120_000);
+      first.state = 'silent';
+      for (const { lun } of pool.luns) lun.forget();
+      await pool.clock.run(7_900);
+      second.state = 'silent';
+      await pool.clock.run(9_000);
+      first.state = 'well';
+      second.state = 'well';
+    },
+  },
   'hosts are upgraded while one is cut off': {
     ...resetsOne,
     shape: { isUpgrading: true },
