@@ -72,6 +72,7 @@ export class Referee {
           silentSince,
           heard,
           heardSince,
+          thawedAt: ring.thawedAt,
           changedAt,
           departures,
           isUpgraded,

@@ -30,6 +30,7 @@ export class Ring implements Omit<RingFacts, 'configured' | 'expectedVotes' | 'i
   steadyAt = never;
   heard: readonly number[] = [];
   heardSince = never;
+  thawedAt = never;
   changedAt = never;
   /** When this monitor first had a steady ring. */
   firstSteadyAt = Number.POSITIVE_INFINITY;
@@ -78,6 +79,7 @@ export class Ring implements Omit<RingFacts, 'configured' | 'expectedVotes' | 'i
     this.#staleUntil = now + this.#host.times.beat / 2;
     this.heard = [];
     this.heardSince = now;
+    this.thawedAt = now;
   }
 
   /**

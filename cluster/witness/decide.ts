@@ -147,7 +147,12 @@ function staleKeys(facts: Facts, { view, users, isFresh, unprovenSince }: Witnes
   });
 }
 
-function newsOf(facts: Facts, { own, view }: Witness, steps: readonly FenceStep[], { side }: Standing): News {
+function newsOf(
+  facts: Facts,
+  { own, view }: Witness,
+  steps: readonly FenceStep[],
+  { side, yields }: Standing,
+): News {
   const { now, ring, times } = facts;
   // A verdict stays until its host has begun another life.
   const verdicts = (view?.peers ?? []).flatMap(({ host, slot: { life } }): Verdict[] => {
@@ -156,5 +161,9 @@ function newsOf(facts: Facts, { own, view }: Witness, steps: readonly FenceStep[
   });
   // A host whose corosync hangs can never fence, so the others must not wait for it.
   const hangs = now - (ring.silentSince ?? now) > times.gap + times.dead;
-  return { side: hangs ? [] : side.length > 0 ? side : (own?.side ?? []), heard: ring.heard, verdicts };
+  return {
+    side: hangs || yields ? [] : side.length > 0 ? side : (own?.side ?? []),
+    heard: ring.heard,
+    verdicts,
+  };
 }

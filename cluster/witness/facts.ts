@@ -37,6 +37,8 @@ export interface RingFacts {
   readonly heard: readonly number[];
   /** When it has last begun to hear another host. */
   readonly heardSince: number;
+  /** When this host has last continued after a freeze. */
+  readonly thawedAt: number;
   /** When its hosts have last changed. */
   readonly changedAt: number;
   /** For each host that has left the ring: when its silence began, at the latest. */

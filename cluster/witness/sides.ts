@@ -5,6 +5,8 @@ import type { Witness } from './losses.ts';
 export interface Standing {
   /** The hosts that keep their locks together with this one. */
   readonly side: readonly number[];
+  /** Whether every other side goes first, because this host is alone after a freeze. */
+  readonly yields: boolean;
   /** Why this host must not begin a fence now. */
   readonly veto: string | undefined;
 }
@@ -17,13 +19,15 @@ export function isRingRunning({ now, ring, times }: Facts): boolean {
 }
 
 export function findStanding(facts: Facts, luns: readonly Witness[]): Standing {
-  const { configured, expectedVotes, quorum, heard, changedAt } = facts.ring;
+  const { configured, expectedVotes, quorum, heard, changedAt, thawedAt } = facts.ring;
   const losses = luns.filter(({ isFresh, isJoining }) => isFresh && !isJoining).flatMap((lun) => lun.losses);
   const running = losses.filter(({ isStill, slot }) => !isStill && slot.state === 'active');
   // While corosync waits, its members may be dead.
   const isInTouch = (id: number): boolean => id === facts.self || isRingRunning(facts) || heard.includes(id);
   const side = [...quorum.present].filter((id) => isInTouch(id) && !running.some(({ host }) => host === id));
-  const rival = running.find(({ isMarked, slot }) => !isMarked && outranks(slot.side, side));
+  // It ends, because two such hosts would wait for each other.
+  const yields = side.length <= 1 && facts.now - thawedAt < 3 * facts.times.dead;
+  const rival = running.find(({ isMarked, slot }) => !isMarked && outranks(slot.side, yields ? [] : side));
   const known = [...running, ...losses.filter(({ isMarked }) => isMarked)].map(({ host }) => host);
   const silent = configured.filter(
     (id) => !quorum.present.has(id) && !quorum.hasFenced(id) && !known.includes(id),
@@ -42,7 +46,7 @@ export function findStanding(facts: Facts, luns: readonly Witness[]): Standing {
     if (silent.length * 2 <= expectedVotes) return undefined;
     return 'the missing hosts are a majority, which may have lost only the storage. If they are off, run gfs2-sr cluster unblock';
   };
-  return { side, veto: findVeto() };
+  return { side, yields, veto: findVeto() };
 }
 
 /** The larger side wins, and of two equal sides the one with the lowest number. */

@@ -144,6 +144,20 @@ export const rareCases: Readonly<Record<string, Case>> = {
       second.state = 'well';
     },
   },
+  'a host continues after a freeze, just before restarted monitors fence it': {
+    ...resetsOne,
+    applies: ({ haTimeout }) => haTimeout === undefined,
+    async run(pool) {
+      const [victim, ...others] = pool.hosts as [SimulatedHost, ...SimulatedHost[]];
+      for (const host of others) host.stopMonitor();
+      victim.freeze();
+      await pool.clock.run(115_000);
+      for (const host of others) host.startMonitor();
+      await pool.clock.run(15_000);
+      victim.thaw();
+      await pool.clock.run(60_000);
+    },
+  },
   'hosts are upgraded while one is cut off': {
     ...resetsOne,
     shape: { isUpgrading: true },

@@ -127,6 +127,7 @@ export const rules: Readonly<Record<string, Removal>> = {
   'ask dlm for a split that the monitors have missed': ['monitor/monitor.ts', 'facts.twoNode &&', 'false &&'],
   'distrust the first answers of corosync after a silence': ['witness/sides.ts', ' && isProven', ''],
   'renew a lease before a dead path is registered': ['monitor/watched-lun.ts', ' && !hasKey', ''],
+  'let a host give way after its freeze': ['witness/sides.ts', 'side.length <= 1 &&', 'false &&'],
   'start with a majority': [
     'witness/decide.ts',
     'quorum.present.size * 2 > configured.length ||',
