@@ -13,6 +13,7 @@ import { waitsFor } from '../../src/call/deadline.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
 import { waitUntil } from '../../src/wait.ts';
 import { describeHolders } from '../block-device/holders.ts';
+import { dropScheduler } from '../block-device/scheduler.ts';
 import { mapAbove } from '../map/map.ts';
 import { loopPath, openLoop, takeFreeLoop } from './control.ts';
 import { type LoopStatus, loopFlags, loopIoctls, loopRequests } from './ioctls.ts';
@@ -64,6 +65,7 @@ export async function bindLoop(
     onChosen(number);
     return tryBind(number, image, name, readOnly);
   });
+  dropScheduler(`loop${bound}`);
   await dropPartitions(bound);
   return bound;
 }

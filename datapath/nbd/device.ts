@@ -6,8 +6,9 @@ import { programName, readLines } from '../../src/proc.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
 import { waitUntil } from '../../src/wait.ts';
 import { findHolders } from '../block-device/holders.ts';
+import { dropScheduler } from '../block-device/scheduler.ts';
 import type { LowerDevice } from '../map/map.ts';
-import { deviceSize, disconnect, dropScheduler, nbdKernel, setDisconnectOnClose, sizeOf } from './kernel.ts';
+import { deviceSize, disconnect, nbdKernel, setDisconnectOnClose, sizeOf } from './kernel.ts';
 import {
   devicesOfXapi,
   hasClaimed,
@@ -71,7 +72,7 @@ export async function hasNbdDevices(): Promise<boolean> {
 /** As {@link hasNbdDevices}, and makes devices for the next disks, so that their activations are short. */
 export async function prepareNbdDevices(): Promise<boolean> {
   if (!(await hasNbdDevices())) return false;
-  for (const number of makeDevices(nbdKernel)) dropScheduler(number);
+  for (const number of makeDevices(nbdKernel)) dropScheduler(`nbd${number}`);
   return true;
 }
 
@@ -98,7 +99,7 @@ export async function connectNbd(
   const device = { number, size, socket, client: nbdKernel.clientOf(number) ?? '' };
   const found = sizeOf(number);
   if (found === deviceSize(size)) {
-    dropScheduler(number);
+    dropScheduler(`nbd${number}`);
     return device;
   }
   await dropNbd(device);

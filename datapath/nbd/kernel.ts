@@ -1,12 +1,10 @@
 /** The kernel's NBD client: its commands (linux/nbd-netlink.h; drivers/block/nbd.c) and its files in /sys. */
-import { existsSync, writeFileSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { constants, release } from 'node:os';
 import { isBefore } from '../../src/kernel-version.ts';
 import { type Attribute, NetlinkRefusal, nested, u32, u64, withFamily } from '../../src/netlink/generic.ts';
-import { log } from '../../src/posix/log.ts';
 import { readText } from '../../src/proc.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
-import { messageOf } from '../../src/text/error-message.ts';
 import type { OpenExport } from './open-export.ts';
 
 const { EBUSY, EINVAL } = constants.errno;
@@ -81,21 +79,6 @@ export function deviceSize(diskSize: number, kernel = release()): number {
 /** The bytes of a device. */
 export function sizeOf(number: number): number {
   return Number(readText(`/sys/block/nbd${number}/size`) ?? 0) * 512;
-}
-
-/**
- * Lets requests go straight to the socket. The guest has sorted them already, and a scheduler costs a tenth of the speed of small
- * requests. Larger requests and socket buffers gain nothing.
- */
-export function dropScheduler(number: number): void {
-  const file = `/sys/block/nbd${number}/queue/scheduler`;
-  // The change waits for the kernel's other processors, so it is made only once for each device.
-  if (!/\[(?!none\])/.test(readText(file) ?? '')) return;
-  try {
-    writeFileSync(file, 'none');
-  } catch (error) {
-    log('warning', `/dev/nbd${number} keeps its I/O scheduler: ${messageOf(error)}`);
-  }
 }
 
 /** Ends the connection of a device. The device becomes free when its last user closes it. */
