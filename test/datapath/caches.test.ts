@@ -50,7 +50,8 @@ it('a disk serves reads without waking itself through the kernel', async () => {
   expect(counter('io', 'syscw') - before).toBeLessThan(200);
 });
 
-it('a disk of 256 GiB with 29 snapshots takes less than 64 MiB', long, async () => {
+// It writes 2 GiB of tables and clusters, beside the other tests.
+it('a disk of 256 GiB with 29 snapshots takes less than 64 MiB', { ...long, timeout: 900_000 }, async () => {
   const { host, guests } = sr;
   await host.makeSr();
   const size = 256 * GiB;
