@@ -12,6 +12,7 @@ import { grow } from './grow.ts';
 import { habits } from './habits.ts';
 import { hammer } from './hammer.ts';
 import { hba } from './hba.ts';
+import { heavyWrites } from './heavy-writes.ts';
 import { images } from './images.ts';
 import { joinAndLeave } from './join.ts';
 import { killImages } from './kill-images.ts';
@@ -69,6 +70,7 @@ export const catalogue: readonly Scenario[] = [
   switchRestart,
   ups,
   coldStart,
+  heavyWrites,
   nightly,
   writeCache,
   fsck,
