@@ -33,10 +33,10 @@ export class Contact {
     this.ring = new Ring(host, this.quorum);
   }
 
-  /** Asks whether corosync's ring runs. */
-  probe(): void {
+  /** Asks whether corosync's ring runs, and tells the other hosts the SCSI ids of this one's SRs. */
+  probe(mounted: readonly string[]): void {
     const { peers } = this;
-    if (peers !== undefined) this.ring.probe((sentAt) => peers.probe(sentAt));
+    if (peers !== undefined) this.ring.probe((sentAt) => peers.probe(sentAt, mounted));
   }
 
   /** @throws PluginError `ClusterNotRunning`. */

@@ -91,7 +91,7 @@ export class Luns {
 
   /** Decides now, and checks each LUN. A slow LUN or a silent corosync must not delay the rest. */
   look(): void {
-    this.#contact.probe();
+    this.#contact.probe(this.#guarded.map(({ scsiId }) => scsiId));
     this.referee.decide();
     for (const lun of this.referee.luns.values()) {
       this.#flights.start(`beat ${lun.scsiId}`, async () => {

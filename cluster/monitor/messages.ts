@@ -27,8 +27,8 @@ export type Message =
   /** Asks for an answer. With it, the sender has received all earlier messages. */
   | { readonly say: 'call'; readonly id: string }
   | { readonly say: 'here'; readonly id: string }
-  /** Only returns to its sender, which finds the time of sending in the id. */
-  | { readonly say: 'probe'; readonly id: string }
+  /** Returns to its sender, which finds the time of sending in the id. `mounted` has the SCSI ids of the sender's SRs. */
+  | { readonly say: 'probe'; readonly id: string; readonly mounted: readonly string[] }
   /** `task` is undefined if this version does not know it. */
   | { readonly say: 'do'; readonly id: string; readonly task: Task | undefined }
   | ({ readonly say: 'done'; readonly id: string } & Outcome);
@@ -45,9 +45,10 @@ export function formMessage(message: Message): string {
 
 /** Reads a message. Undefined if this version does not know it. */
 export function parseMessage(text: string): Message | undefined {
-  const { say, id, task, done, failed } = parseObject(text);
+  const { say, id, task, done, failed, mounted } = parseObject(text);
   if (typeof id !== 'string') return undefined;
-  if (say === 'call' || say === 'here' || say === 'probe') return { say, id };
+  if (say === 'call' || say === 'here') return { say, id };
+  if (say === 'probe') return { say, id, mounted: Array.isArray(mounted) ? mounted.map(String) : [] };
   if (say === 'do') return { say, id, task: isTask(task) ? task : undefined };
   if (say !== 'done' || !Array.isArray(done) || typeof failed !== 'object') return undefined;
   return { say, id, done: done.map(String), failed: failed as Readonly<Record<string, string>> };

@@ -87,8 +87,8 @@ export class Monitor {
         await this.#learn();
         this.#contact.peers = new Peers(group, {
           updateHosts: (hosts) => this.#updateHosts(hosts),
-          noteProbe: (from, sentAt) => {
-            if (this.#contact.ring.noteProbe(from, sentAt)) this.luns.look();
+          noteProbe: (from, sentAt, mounted) => {
+            if (this.#contact.ring.noteProbe(from, sentAt, mounted)) this.luns.look();
           },
           handle: (task) => this.#handle(task),
         });

@@ -24,7 +24,7 @@ export interface PeerHandlers {
   /** Receives the hosts that are online now. */
   updateHosts(hosts: readonly number[]): void;
   /** Receives a probe. `sentAt` is undefined for the probe of another host. */
-  noteProbe(from: number, sentAt: number | undefined): void;
+  noteProbe(from: number, sentAt: number | undefined, mounted: readonly string[]): void;
   /** Does this host's part of a task. */
   handle(task: Task): Promise<Outcome>;
 }
@@ -141,8 +141,8 @@ export class Peers {
     }
   }
 
-  async probe(sentAt: number): Promise<void> {
-    await this.#say({ say: 'probe', id: String(sentAt) });
+  async probe(sentAt: number, mounted: readonly string[]): Promise<void> {
+    await this.#say({ say: 'probe', id: String(sentAt), mounted });
   }
 
   /** Sends a task to every host, and ignores the answers. */
@@ -169,7 +169,7 @@ export class Peers {
   #receive(message: Message, from: number): void {
     const isOwn = from === this.#group.self.nodeId;
     if (message.say === 'probe') {
-      this.#handlers.noteProbe(from, isOwn ? Number(message.id) : undefined);
+      this.#handlers.noteProbe(from, isOwn ? Number(message.id) : undefined, message.mounted);
       return;
     }
     if (message.say === 'call') {

@@ -73,6 +73,7 @@ export class Referee {
           heard,
           heardSince,
           thawedAt: ring.thawedAt,
+          mounted: ring.mounted,
           changedAt,
           departures,
           isUpgraded,

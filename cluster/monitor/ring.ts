@@ -26,6 +26,7 @@ const never = Number.NEGATIVE_INFINITY;
 export class Ring implements Omit<RingFacts, 'configured' | 'expectedVotes' | 'isQuorate'> {
   readonly quorum: QuorumView;
   readonly departures = new Map<number, number>();
+  readonly mounted = new Map<number, readonly string[]>();
   answeredAt = never;
   steadyAt = never;
   heard: readonly number[] = [];
@@ -38,8 +39,6 @@ export class Ring implements Omit<RingFacts, 'configured' | 'expectedVotes' | 'i
   readonly #flights = new SingleFlight();
   /** When the probes were sent that have not returned. */
   #pending: number[] = [];
-  /** The hosts whose probes have arrived since they joined. */
-  readonly #probing = new Set<number>();
   /** The value that corosync has, and the silence in which it was set. */
   #consensus: { readonly value: number | undefined; readonly silentSince?: number } = { value: undefined };
   #stoppedAt = never;
@@ -61,7 +60,7 @@ export class Ring implements Omit<RingFacts, 'configured' | 'expectedVotes' | 'i
   }
 
   get isUpgraded(): boolean {
-    return [...this.quorum.present].every((host) => this.#probing.has(host));
+    return [...this.quorum.present].every((host) => this.mounted.has(host));
   }
 
   /** Sends a probe. corosync returns it only while its token passes through all hosts. */
@@ -87,8 +86,8 @@ export class Ring implements Omit<RingFacts, 'configured' | 'expectedVotes' | 'i
    *
    * @param sentAt undefined for the probe of another host.
    */
-  noteProbe(from: number, sentAt: number | undefined): boolean {
-    this.#probing.add(from);
+  noteProbe(from: number, sentAt: number | undefined, mounted: readonly string[]): boolean {
+    this.mounted.set(from, mounted);
     if (sentAt === undefined || sentAt <= Math.max(this.answeredAt, this.#staleUntil)) return false;
     const { late, beat } = this.#host.times;
     const hasReturned = performance.now() - this.answeredAt >= late;
@@ -107,7 +106,7 @@ export class Ring implements Omit<RingFacts, 'configured' | 'expectedVotes' | 'i
     for (const host of this.quorum.present) {
       if (hosts.includes(host)) continue;
       this.noteDeparture(host);
-      this.#probing.delete(host);
+      this.mounted.delete(host);
     }
     this.changedAt = now;
     // A new ring ends the silence.
@@ -123,7 +122,7 @@ export class Ring implements Omit<RingFacts, 'configured' | 'expectedVotes' | 'i
   /** Notes that the connection to corosync has ended. The next corosync has its own consensus. */
   noteEnd(): void {
     this.#pending = [];
-    this.#probing.clear();
+    this.mounted.clear();
     this.#consensus = { value: undefined };
     this.quorum.update([], performance.now());
   }

@@ -5,7 +5,7 @@
 import type { Decision, Facts, LunDecision } from './facts.ts';
 import { type FenceStep, nextFenceStep, seconds } from './fence.ts';
 import { decideGap } from './gap.ts';
-import { examine, type Witness } from './losses.ts';
+import { examine, type Loss, type Witness } from './losses.ts';
 import { decideRegistration, holdsDlm, whyEnd, whySuspend } from './own-state.ts';
 import { findStanding, isRingRunning, type Standing } from './sides.ts';
 import { isMark, type News, stageOf, type Verdict } from './slot.ts';
@@ -29,7 +29,7 @@ export function decide(facts: Facts): Decision {
   );
   const gap = decideGap(facts, luns);
   const waits = steps.flatMap(({ loss, wait }) =>
-    wait === undefined || (loss.isPresent && loss.isStill)
+    wait === undefined || hasRestarted(loss)
       ? []
       : [`The cluster waits for the fence of ${facts.nameOf(loss.host)}: ${wait}.`],
   );
@@ -42,7 +42,7 @@ export function decide(facts: Facts): Decision {
     fenced: haveAllAnswered ? steps.map(({ loss }) => loss.host).filter((host) => !uncut.includes(host)) : [],
     holdsDlm: holdsDlm(facts, luns),
     grantsQuorum: grantsQuorum(facts, isWitnessed && haveAllAnswered && uncut.every(isPresentIn(facts))),
-    decidesSplit: isWitnessed && steps.some(({ loss }) => !(loss.isPresent && loss.isStill)),
+    decidesSplit: isWitnessed && steps.some(({ loss }) => !hasRestarted(loss)),
     waits: [...new Set([...gap.waits, ...waits, ...waitsForRestart(facts, luns)])],
   };
 }
@@ -68,6 +68,9 @@ function waitsForRestart(
     `The cluster waits only ${seconds(times.gap / 2)} for a gap in the network until the next reboot of ${names(impatient)}.`,
   ];
 }
+
+const hasRestarted = ({ isPresent, isStill, isStranded }: Loss): boolean =>
+  isPresent && isStill && !isStranded;
 
 const isPresentIn =
   ({ ring }: Facts) =>

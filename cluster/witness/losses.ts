@@ -7,6 +7,8 @@ export interface Loss extends Sighting {
   readonly isPresent: boolean;
   /** Whether it has not written its slot for so long that it is dead, or has suspended its writes. */
   readonly isStill: boolean;
+  /** Whether it is back in the ring with its locks, but not on the LUN. A host that has restarted is only still. */
+  readonly isStranded: boolean;
   /** Whether this host has decided to fence it. */
   readonly isMarked: boolean;
 }
@@ -32,7 +34,9 @@ export function examine(facts: Facts, lun: LunFacts): Witness {
     if (view === undefined || !isLost(facts, lun, user)) return [];
     const isPresent = facts.ring.quorum.present.has(user.host);
     const isMarked = isMark(stageOf(own, user.host, user.slot.life));
-    return [{ ...user, isPresent, isMarked, isStill: isStill(facts, lun, view, user, isMarked) }];
+    const still = isStill(facts, lun, view, user, isMarked);
+    const isStranded = isPresent && still && !isMarked && mayHaveMounted(facts, user.host, lun);
+    return [{ ...user, isPresent, isMarked, isStill: still, isStranded }];
   });
   const isAnswering = outage === undefined || outage.ended !== undefined;
   return {
@@ -42,6 +46,11 @@ export function examine(facts: Facts, lun: LunFacts): Witness {
     users,
     losses,
   };
+}
+
+/** The monitor of a host that has just joined needs a moment for its first probe. */
+function mayHaveMounted({ now, ring, times }: Facts, host: number, { scsiId }: LunFacts): boolean {
+  return ring.mounted.get(host)?.includes(scsiId) ?? now - ring.changedAt < times.late;
 }
 
 function isLost(

@@ -83,15 +83,17 @@ export function whySuspend({ now, times, ring, self }: Facts, lun: Witness): str
  */
 export function holdsDlm({ now, times, ring, hasPowerFencing }: Facts, luns: readonly Witness[]): boolean {
   const mounted = luns.filter(({ isJoining }) => !isJoining);
-  if (hasPowerFencing || ring.configured.length <= 2 || ring.quorum.present.size === 0) return false;
-  if (mounted.length === 0) return false;
+  if (hasPowerFencing || ring.configured.length <= 2 || mounted.length === 0) return false;
+  const isLate = ({ safeAt }: Witness): boolean => now - safeAt >= times.late;
+  // A new monitor cannot join a corosync that waits. If corosync has died instead, dlm_controld must notice that.
+  if (ring.quorum.present.size === 0)
+    return mounted.some((lun) => lun.view === undefined || isLate(lun) || lun.losses.length > 0);
   // Hosts without slots are fenced only when dlm asks for it.
   const isWitnessed = !mounted.some(({ isMixed }) => isMixed);
-  const isUndecided = ({ isPresent, isStill, isMarked }: Loss): boolean => isPresent && !isStill && !isMarked;
+  const isUndecided = ({ isPresent, isStill, isMarked, isStranded }: Loss): boolean =>
+    isStranded || (isPresent && !isStill && !isMarked);
   return (
     now - ring.answeredAt >= times.late ||
-    mounted.some(
-      ({ safeAt, losses }) => now - safeAt >= times.late || (isWitnessed && losses.some(isUndecided)),
-    )
+    mounted.some((lun) => isLate(lun) || (isWitnessed && lun.losses.some(isUndecided)))
   );
 }

@@ -22,9 +22,12 @@ export function findStanding(facts: Facts, luns: readonly Witness[]): Standing {
   const { configured, expectedVotes, quorum, heard, changedAt, thawedAt } = facts.ring;
   const losses = luns.filter(({ isFresh, isJoining }) => isFresh && !isJoining).flatMap((lun) => lun.losses);
   const running = losses.filter(({ isStill, slot }) => !isStill && slot.state === 'active');
+  const stranded = new Set(losses.filter(({ isStranded }) => isStranded).map(({ host }) => host));
   // While corosync waits, its members may be dead.
   const isInTouch = (id: number): boolean => id === facts.self || isRingRunning(facts) || heard.includes(id);
-  const side = [...quorum.present].filter((id) => isInTouch(id) && !running.some(({ host }) => host === id));
+  const side = [...quorum.present].filter(
+    (id) => isInTouch(id) && !stranded.has(id) && !running.some(({ host }) => host === id),
+  );
   // It ends, because two such hosts would wait for each other.
   const yields = side.length <= 1 && facts.now - thawedAt < 3 * facts.times.dead;
   const rival = running.find(({ isMarked, slot }) => !isMarked && outranks(slot.side, yields ? [] : side));
@@ -37,6 +40,7 @@ export function findStanding(facts: Facts, luns: readonly Witness[]): Standing {
     if (!isRingRunning(facts)) return 'corosync does not answer';
     if (rival !== undefined)
       return `${facts.nameOf(rival.host)} runs, and its side of the cluster may continue`;
+    if (stranded.size > side.length) return 'the larger side of the cluster has lost only the storage';
     if (isMajority) return undefined;
     // Their slots may be from before the new ring, or from monitors that have started during the gap.
     if (running.length > 0 && facts.now - changedAt < facts.times.late)

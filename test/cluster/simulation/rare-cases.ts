@@ -158,6 +158,35 @@ export const rareCases: Readonly<Record<string, Case>> = {
       await pool.clock.run(60_000);
     },
   },
+  'the monitor of a fenced host restarts, and its network returns before its storage': {
+    ...resetsOne,
+    applies: ({ haTimeout }) => haTimeout === undefined,
+    async run(pool) {
+      const [victim] = shuffled(pool) as [SimulatedHost];
+      const { repairNetwork, repairStorage } = isolate(pool, victim);
+      await pool.clock.run(15_000);
+      victim.startMonitor();
+      await pool.clock.run(45_000);
+      repairNetwork();
+      await pool.clock.run(30_000);
+      repairStorage();
+    },
+  },
+  'a majority without storage meets a host again that it had lost': {
+    ...resetsOne,
+    applies: ({ hosts, haTimeout }) => hosts > 2 && haTimeout === undefined,
+    async run(pool) {
+      const [victim, ...others] = shuffled(pool) as [SimulatedHost, ...SimulatedHost[]];
+      const paths = others.flatMap((host) => [...host.paths.values()].flat());
+      const end = split(pool, (host) => Number(host === victim));
+      for (const path of paths) path.state = 'silent';
+      await pool.clock.run(50_000);
+      end();
+      await pool.clock.run(30_000);
+      for (const path of paths) path.state = 'well';
+      await pool.clock.run(30_000);
+    },
+  },
   'hosts are upgraded while one is cut off': {
     ...resetsOne,
     shape: { isUpgrading: true },

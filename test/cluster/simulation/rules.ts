@@ -128,6 +128,16 @@ export const rules: Readonly<Record<string, Removal>> = {
   'distrust the first answers of corosync after a silence': ['witness/sides.ts', ' && isProven', ''],
   'renew a lease before a dead path is registered': ['monitor/watched-lun.ts', ' && !hasKey', ''],
   'let a host give way after its freeze': ['witness/sides.ts', 'side.length <= 1 &&', 'false &&'],
+  'wait for a majority that has lost only the storage': [
+    'witness/sides.ts',
+    'stranded.size > side.length',
+    'false',
+  ],
+  'hold dlm_controld while the monitor cannot join': [
+    'witness/own-state.ts',
+    'lun.view === undefined || isLate(lun) || lun.losses.length > 0',
+    'false',
+  ],
   'start with a majority': [
     'witness/decide.ts',
     'quorum.present.size * 2 > configured.length ||',
