@@ -1,6 +1,6 @@
 /** `gfs2-sr volume limit`. A limit is an upper bound, which no slow machine can break. The benchmark in a guest shows that a disk also reaches it. */
 import { execFile } from 'node:child_process';
-import { mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, it } from 'vitest';
@@ -8,6 +8,7 @@ import { parseLimit } from '../../cli/text/limits.ts';
 import type { Volume } from '../../src/smapi/interface.ts';
 import { useSr } from '../gc/use-sr.ts';
 import { gfs2Sr } from '../support/command-line.ts';
+import { long } from '../support/long.ts';
 import { Host } from './host.ts';
 
 const [KiB, MiB, GiB] = [2 ** 10, 2 ** 20, 2 ** 30];
@@ -55,6 +56,26 @@ it('limits a running disk for all its clients together, also after a snapshot, a
   expect(await send(volume, 16, 256 * KiB, '-w', '--pattern=7')).toBeLessThan(20);
   await guest.expect(7, 0, 4 * MiB);
   expect(await limitsInTop()).toEqual({ requests: 100, bytes: 4 * MiB });
+});
+
+it('two commands at once leave a running disk with the stored limits, 1,000 times', {
+  ...long,
+  timeout: 900_000,
+}, async () => {
+  const volume = await makeVolume();
+  await sr.guests.start(volume);
+  const disks = join(sr.host.environment.GFS2_SR_RUN_DIR, 'disk');
+  const file = join(disks, readdirSync(disks)[0] ?? '', 'limits');
+  for (let round = 1; round <= 1_000; round++) {
+    const [one, other, bytes] = [100 + round, 5_000 + round, round * MiB];
+    await Promise.all([
+      set(volume, `--requests=${one}`),
+      set(volume, `--requests=${other}`, `--bytes=${bytes}`),
+    ]);
+    const { limits } = JSON.parse((await limit(volume, '--json')).stdout);
+    expect(limits).toEqual({ requests: expect.toBeOneOf([one, other]), bytes });
+    expect(readFileSync(file, 'utf8')).toBe(`${limits.requests} ${bytes}\n`);
+  }
 });
 
 it('a disk starts with its limits, and so does the clone of its snapshot, but not the snapshot', async () => {
