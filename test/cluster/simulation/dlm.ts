@@ -16,6 +16,8 @@ export class Dlm {
   hasState = false;
   /** Whether the monitor has stopped it. */
   isHeld = false;
+  /** `stateful_merge_wait`: more members have returned with locks than have stayed. It lasts until none of them is left. */
+  isUndecided = false;
   readonly #pool: Pool;
   readonly #host: SimulatedHost;
   /** The hosts that must be fenced. At the start, these are all others. */
@@ -44,11 +46,6 @@ export class Dlm {
       this.#mayAct &&
       this.#peers.every((dlm) => !dlm.isHeld && dlm.#unfenced.size === 0 && dlm.#merged.length === 0)
     );
-  }
-
-  /** Whether more members have returned with locks than have stayed. dlm then waits for ever. */
-  get isUndecided(): boolean {
-    return !this.#pool.isPair && this.#mayAct && this.#merged.length * 2 > this.node.ring.length;
   }
 
   /** The missing hosts that it need not fence. */
@@ -104,6 +101,8 @@ export class Dlm {
     const { clock } = this.#pool;
     for (let tries = 0; this.node.isUp; await clock.sleep(pause)) {
       if (!this.#mayAct || !this.#host.hasDlm || this.isHeld) continue;
+      const outnumbers = !this.#pool.isPair && this.#merged.length * 2 > this.node.ring.length;
+      this.isUndecided = outnumbers || (this.isUndecided && this.#merged.length > 0);
       if (this.isReady) {
         this.#pool.replayBy(this.#host);
         break;
