@@ -28,6 +28,9 @@ export interface Node {
   silentSince: number | undefined;
   /** When it stops waiting for silent hosts. Set while it gathers a new ring. */
   gatherEnd: number | undefined;
+  /** The hosts that have answered since it last began to gather, and the members that it has given up. */
+  readonly answered: Set<number>;
+  readonly failed: Set<Node>;
   /** Until when it delivers its own messages without the others, because it had the token when it froze. */
   echoEnd: number;
   monitor: EventQueue<GroupEvent> | undefined;
@@ -100,7 +103,8 @@ export class Corosync {
 
   start(id: number): void {
     const unset = { consensus: undefined, silentSince: undefined, gatherEnd: undefined, monitor: undefined };
-    const node: Node = { id, isUp: true, isFrozen: false, ring: [], echoEnd: 0, ...unset };
+    const lists = { answered: new Set<number>(), failed: new Set<Node>() };
+    const node: Node = { id, isUp: true, isFrozen: false, ring: [], echoEnd: 0, ...lists, ...unset };
     this.#nodes.set(id, node);
     this.#form([node]);
     this.#wake();
@@ -204,7 +208,11 @@ export class Corosync {
     this.#isTicking = true;
     this.#clock.after(tick, () => {
       this.#isTicking = false;
-      const sides = Map.groupBy(this.#awake, ({ id }) => this.sideOf(id));
+      const awake = this.#awake;
+      // A member that was given up stays outside until the new ring exists.
+      const isFailed = (node: Node): boolean =>
+        awake.some((other) => other.failed.has(node) && this.sideOf(other.id) === this.sideOf(node.id));
+      const sides = Map.groupBy(awake, (node) => `${this.sideOf(node.id)} ${isFailed(node)}`);
       const areSettled = [...sides.values()].map((nodes) => this.#step(nodes));
       this.#deliver();
       if (areSettled.includes(false)) this.#wake();
@@ -222,10 +230,22 @@ export class Corosync {
       gatherEnd !== undefined || now - silentSince >= this.#token;
     if (isOneRing && !nodes.some(hasTimedOut)) return false;
     for (const node of nodes) node.gatherEnd ??= this.#gatherEnd(node);
-    const hasAll = nodes.every(({ ring }) => ring.every(({ id }) => nodes.some((node) => node.id === id)));
-    // One host that gives up on the silent ones tells all others.
-    if (hasAll || nodes.some(({ gatherEnd = now }) => gatherEnd <= now)) this.#form(nodes);
+    for (const { answered } of nodes) for (const { id } of nodes) answered.add(id);
+    const missing = nodes
+      .flatMap(({ ring }) => ring)
+      .filter((each) => !nodes.some(({ id, failed }) => id === each.id || failed.has(each)));
+    const due = nodes.filter(({ gatherEnd = now }) => gatherEnd <= now);
+    // One host that gives up on the silent ones tells all others. A host that has answered gets one more wait (force-gather.test.ts).
+    const failed = missing.filter(({ id }) => due.some(({ answered }) => !answered.has(id)));
+    if (failed.length === missing.length) this.#form(nodes);
+    else if (due.length > 0) for (const node of nodes) this.#gatherAgain(node, failed);
     return false;
+  }
+
+  #gatherAgain(node: Node, failed: readonly Node[]): void {
+    node.gatherEnd = this.#gatherEnd(node);
+    node.answered.clear();
+    for (const each of failed) node.failed.add(each);
   }
 
   #gatherEnd({ consensus }: Node): number {
@@ -241,8 +261,11 @@ export class Corosync {
         joined: nodes.filter((each) => !stayed.includes(each)),
       };
     });
-    for (const node of nodes)
+    for (const node of nodes) {
       Object.assign(node, { ring: nodes, silentSince: undefined, gatherEnd: undefined });
+      node.answered.clear();
+      node.failed.clear();
+    }
     this.votes.count(nodes);
     for (const { node, lost, joined } of changes) {
       if (lost.length + joined.length > 0) {
