@@ -128,7 +128,7 @@ export const rareCases: Readonly<Record<string, Case>> = {
       end();
     },
   },
-  'a host dies, and another one loses a path, its registration and then the storage': {
+  'beside a dead host, another one loses a path, its registration and then the storage': {
     shape: { haTimeout: 15_000 },
     applies: ({ hosts }) => hosts > 2,
     async run(pool) {
