@@ -74,6 +74,7 @@ export class Referee {
           heardSince,
           thawedAt: ring.thawedAt,
           mounted: ring.mounted,
+          arrivals: ring.arrivals,
           changedAt,
           departures,
           isUpgraded,

@@ -26,6 +26,7 @@ const never = Number.NEGATIVE_INFINITY;
 export class Ring implements Omit<RingFacts, 'configured' | 'expectedVotes' | 'isQuorate'> {
   readonly quorum: QuorumView;
   readonly departures = new Map<number, number>();
+  readonly arrivals = new Map<number, number>();
   readonly mounted = new Map<number, readonly string[]>();
   answeredAt = never;
   steadyAt = never;
@@ -108,6 +109,7 @@ export class Ring implements Omit<RingFacts, 'configured' | 'expectedVotes' | 'i
       this.noteDeparture(host);
       this.mounted.delete(host);
     }
+    for (const host of hosts) if (!this.quorum.present.has(host)) this.arrivals.set(host, now);
     this.changedAt = now;
     // A new ring ends the silence.
     this.#pending = [];

@@ -19,6 +19,7 @@ export function decide(facts: Facts): Decision {
   });
   const steps = fences.flatMap((each) => each.steps);
   const uncut = steps.filter(({ isCut }) => !isCut).map(({ loss }) => loss.host);
+  const current = steps.filter(({ loss }) => !loss.isOutdated).map(({ loss }) => loss.host);
   const isWitnessed = !facts.hasPowerFencing && luns.length > 0 && !luns.some(({ isMixed }) => isMixed);
   const haveAllAnswered = luns.every(({ isFresh }) => isFresh);
   const decided = new Map(
@@ -39,7 +40,7 @@ export function decide(facts: Facts): Decision {
       .map(({ scsiId, isJoining }) => (isJoining ? undefined : decided.get(scsiId)?.end))
       .find(Boolean),
     luns: decided,
-    fenced: haveAllAnswered ? steps.map(({ loss }) => loss.host).filter((host) => !uncut.includes(host)) : [],
+    fenced: haveAllAnswered ? current.filter((host) => !uncut.includes(host)) : [],
     holdsDlm: holdsDlm(facts, luns),
     grantsQuorum: grantsQuorum(facts, isWitnessed && haveAllAnswered && uncut.every(isPresentIn(facts))),
     decidesSplit: isWitnessed && steps.some(({ loss }) => !hasRestarted(loss)),

@@ -43,6 +43,8 @@ export interface RingFacts {
   readonly changedAt: number;
   /** For each host that has left the ring: when its silence began, at the latest. */
   readonly departures: ReadonlyMap<number, number>;
+  /** When each host has last joined the ring. */
+  readonly arrivals: ReadonlyMap<number, number>;
   /** For each host whose probe has arrived since it joined: the SCSI ids of its SRs. */
   readonly mounted: ReadonlyMap<number, readonly string[]>;
   /** Whether all present hosts have a monitor that writes heartbeats. */

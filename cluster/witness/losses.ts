@@ -9,6 +9,8 @@ export interface Loss extends Sighting {
   readonly isStill: boolean;
   /** Whether it is back in the ring with its locks, but not on the LUN. A host that has restarted is only still. */
   readonly isStranded: boolean;
+  /** Whether it has joined the ring after its last heartbeat. The fence of that slot may then not stop the host. */
+  readonly isOutdated: boolean;
   /** Whether this host has decided to fence it. */
   readonly isMarked: boolean;
 }
@@ -36,7 +38,8 @@ export function examine(facts: Facts, lun: LunFacts): Witness {
     const isMarked = isMark(stageOf(own, user.host, user.slot.life));
     const still = isStill(facts, lun, view, user, isMarked);
     const isStranded = isPresent && still && !isMarked && mayHaveMounted(facts, user.host, lun);
-    return [{ ...user, isPresent, isMarked, isStill: still, isStranded }];
+    const isOutdated = (facts.ring.arrivals.get(user.host) ?? user.changedAt) > user.changedAt;
+    return [{ ...user, isPresent, isMarked, isStill: still, isStranded, isOutdated }];
   });
   const isAnswering = outage === undefined || outage.ended !== undefined;
   return {

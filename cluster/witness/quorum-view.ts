@@ -20,6 +20,8 @@ export class QuorumView {
   #votes: Votes | undefined;
   #present: ReadonlySet<number> = new Set();
   readonly #fenced = new Set<number>();
+  /** Lost hosts that may continue without this one, because no majority had stayed here. */
+  readonly #rivals = new Set<number>();
   /** The number of the last join of each host. */
   readonly #lastJoin = new Map<number, number>();
   #joins = 0;
@@ -50,6 +52,11 @@ export class QuorumView {
     // The period in which this host may be fenced must have no gap.
     if (this.mayBeFenced) this.#doubtedAt = now;
     for (const host of present) if (!this.#present.has(host)) this.#lastJoin.set(host, ++this.#joins);
+    const stayed = present.filter((host) => this.#present.has(host));
+    // Without corosync, this host knows of no loss.
+    if (present.length > 0 && stayed.length * 2 <= (this.#votes?.hosts ?? 0))
+      for (const host of this.#present) this.#rivals.add(host);
+    for (const host of present) this.#rivals.delete(host);
     this.#present = new Set(present);
     for (const host of present) this.#fenced.delete(host);
     if (this.mayBeFenced) this.#doubtedAt = now;
@@ -81,9 +88,14 @@ export class QuorumView {
     return !this.#votes.members.some(({ nodeId }) => this.#fenced.has(nodeId));
   }
 
-  /** Whether the present hosts need no LUN to know that they continue. More than half of the hosts could start without them. */
+  /**
+   * Whether the present hosts need no LUN to know that they continue. More than half of the hosts could start without them. A rival does
+   * not know of hosts that have booted since the split, so it can fence a majority that has them.
+   */
   get isBacked(): boolean {
-    return !this.mayBeFenced && this.#present.size * 2 >= (this.#votes?.members.length ?? 0);
+    const members = this.#votes?.members ?? [];
+    if (members.some(({ nodeId }) => this.#rivals.has(nodeId) && !this.#fenced.has(nodeId))) return false;
+    return !this.mayBeFenced && this.#present.size * 2 >= members.length;
   }
 
   /** Whether this host may have been fenced since a time without hearing of it. */

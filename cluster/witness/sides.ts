@@ -31,7 +31,9 @@ export function findStanding(facts: Facts, luns: readonly Witness[]): Standing {
   // It ends, because two such hosts would wait for each other.
   const yields = side.length <= 1 && facts.now - thawedAt < 3 * facts.times.dead;
   const rival = running.find(({ isMarked, slot }) => !isMarked && outranks(slot.side, yields ? [] : side));
-  const known = [...running, ...losses.filter(({ isMarked }) => isMarked)].map(({ host }) => host);
+  const known = [...running, ...losses.filter(({ isMarked, isOutdated }) => isMarked && !isOutdated)].map(
+    ({ host }) => host,
+  );
   const silent = configured.filter(
     (id) => !quorum.present.has(id) && !quorum.hasFenced(id) && !known.includes(id),
   );

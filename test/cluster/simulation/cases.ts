@@ -42,7 +42,7 @@ function findCoordinator({ hosts }: Pool): SimulatedHost | undefined {
   return hosts.find(({ toolstack }) => toolstack?.isCoordinator);
 }
 
-async function shutDown(pool: Pool, host: SimulatedHost): Promise<void> {
+export async function shutDown(pool: Pool, host: SimulatedHost): Promise<void> {
   void host.shutDown(never);
   for (let seconds = 0; host.isAlive && seconds < 60; seconds++) await pool.clock.run(1_000);
   if (host.isAlive) pool.fault(`host${host.id} cannot shut down`);

@@ -1,6 +1,6 @@
 /** Orders of faults that random pools seldom meet. Each needs one rule of the monitor that no other case needs. */
 import { FakeLun } from '../fake-lun.ts';
-import { type Case, happen, shuffled } from './cases.ts';
+import { type Case, happen, shuffled, shutDown } from './cases.ts';
 import { split } from './events.ts';
 import type { SimulatedHost } from './host.ts';
 import type { Pool } from './pool.ts';
@@ -185,6 +185,41 @@ export const rareCases: Readonly<Record<string, Case>> = {
       await pool.clock.run(30_000);
       for (const path of paths) path.state = 'well';
       await pool.clock.run(30_000);
+    },
+  },
+  'a restarted host without SRs makes a majority that loses the storage and the others': {
+    mayReset: (hosts) => (hosts - 1) >> 1,
+    applies: ({ hosts, haTimeout }) => hosts > 2 && haTimeout !== undefined,
+    async run(pool) {
+      const majority = shuffled(pool).slice(0, (pool.hosts.length >> 1) + 1);
+      const [restarted] = majority as [SimulatedHost];
+      const paths = () => majority.flatMap((host) => [...host.paths.values()].flat());
+      restarted.end(5_000);
+      await pool.clock.run(5_000);
+      for (const path of [...restarted.paths.values()].flat()) path.state = 'silent';
+      await pool.clock.run(30_000);
+      const end = split(pool, (host) => Number(majority.includes(host)));
+      for (const path of paths()) path.state = 'silent';
+      await pool.clock.run(300_000);
+      for (const path of paths()) path.state = 'well';
+      await pool.clock.run(30_000);
+      end();
+    },
+  },
+  'hosts that had left boot beside a host that has lost both networks': {
+    ...resetsOne,
+    applies: ({ hosts, haTimeout }) => hosts > 2 && haTimeout !== undefined,
+    async run(pool) {
+      const [victim, , ...off] = shuffled(pool) as [SimulatedHost, SimulatedHost, ...SimulatedHost[]];
+      for (const host of off) await shutDown(pool, host);
+      const end = split(pool, (host) => Number(host === victim || off.includes(host)));
+      const paths = [...victim.paths.values()].flat();
+      for (const path of paths) path.state = 'silent';
+      await pool.clock.run(25_000);
+      for (const host of off) host.start();
+      await pool.clock.run(200_000);
+      for (const path of paths) path.state = 'well';
+      end();
     },
   },
   'hosts are upgraded while one is cut off': {

@@ -138,6 +138,12 @@ export const rules: Readonly<Record<string, Removal>> = {
     'lun.view === undefined || isLate(lun) || lun.losses.length > 0',
     'false',
   ],
+  'count a restarted host again although its old slot is marked': ['witness/sides.ts', ' && !isOutdated', ''],
+  'renew no lease by hosts that have booted since a split': [
+    'witness/quorum-view.ts',
+    'this.#rivals.add(host)',
+    'void host',
+  ],
   'start with a majority': [
     'witness/decide.ts',
     'quorum.present.size * 2 > configured.length ||',
