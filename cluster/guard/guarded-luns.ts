@@ -28,8 +28,9 @@ function noteGuardedLun(scsiId: string, key: Key): void {
 }
 
 function forgetGuardedLun(scsiId: string): void {
-  rmSync(`${folder()}/${scsiId}`, { force: true });
+  // This comes first, because a stale note would reset the host after its next attach.
   rmSync(`${replacements()}/${scsiId}`, { force: true });
+  rmSync(`${folder()}/${scsiId}`, { force: true });
 }
 
 function noteReplacement(scsiId: string, sentence: string): void {
