@@ -45,7 +45,7 @@ const built = await build({
   cwd: root,
   input: [...new Set(entries.map(({ main }) => join(root, main)))],
   platform: 'node',
-  // Checkouts can share one node_modules, whose link leads to the initiator of another checkout.
+  // Checkouts can share one node_modules. Its link then leads to the initiator of another checkout.
   resolve: { alias: { 'node-iscsi-initiator': join(root, 'native/lib/index.ts') } },
   // dbus-next does not need these modules here. They pass file descriptors, and find session buses through an
   // X server.

@@ -45,7 +45,7 @@ export interface RingFacts {
   readonly departures: ReadonlyMap<number, number>;
   /** When each host has last joined the ring. */
   readonly arrivals: ReadonlyMap<number, number>;
-  /** For each host whose probe has arrived since it joined: the SCSI ids of its SRs. */
+  /** The SCSI ids of each host's SRs. A host is missing until its first probe after its join. */
   readonly mounted: ReadonlyMap<number, readonly string[]>;
   /** Whether all present hosts have a monitor that writes heartbeats. */
   readonly isUpgraded: boolean;

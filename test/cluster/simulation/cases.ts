@@ -134,7 +134,7 @@ export const cases: Readonly<Record<string, Case>> = {
       host.hasManagement = false;
       await pool.clock.run(150_000);
       const now = findCoordinator(pool);
-      // Neither of two hosts knows whose cable is cut.
+      // Two hosts cannot tell which cable is cut.
       if (now === undefined || (now === host) !== pool.isPair)
         pool.fault(`the role has gone from host${host.id} to host${now?.id}`);
       host.hasManagement = true;
