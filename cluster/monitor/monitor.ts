@@ -53,9 +53,10 @@ export class Monitor {
     this.luns = new Luns(host, this.#contact);
     this.members = new Members(host, (task) => this.#contact.inTouch().peers.ask(task));
     this.stalemate = new Stalemate(host, this.#contact.quorum, async () => {
-      if (this.luns.referee.decide().decidesSplit) return;
+      if (this.luns.referee.decide().decidesSplit) return false;
       const { peers, facts } = this.#contact.inTouch();
       await peers.ask({ goesOn: facts.nodeId });
+      return true;
     });
   }
 
@@ -114,14 +115,16 @@ export class Monitor {
     while (!signal.aborted) {
       await rest(this.#host.times.beat / 2, signal);
       try {
-        // dlm may have learned of a clean leave after the last question.
-        const isInDoubt = this.#contact.quorum.mayBeFenced || this.#contact.facts?.quorate === false;
+        // dlm may have learned of a clean leave or a fence after the last question.
+        const { quorum, facts } = this.#contact;
+        const isInDoubt =
+          quorum.mayBeFenced || facts?.quorate === false || (quorum.hasRival && this.luns.list.length > 0);
         const isStale = isInDoubt && performance.now() - lookedAt > this.#host.times.late / 2;
         if (signal.aborted || this.#contact.peers === undefined || !(isStale || isDue())) continue;
         lookedAt = performance.now();
         await this.#learn();
         if (!isDue()) continue;
-        const { size } = this.#contact.quorum.present;
+        const { size } = quorum.present;
         await this.#host.expectVotes(size);
         log(
           'warning',

@@ -72,6 +72,7 @@ export class Referee {
           silentSince,
           heard,
           heardSince,
+          startedAt: ring.startedAt,
           thawedAt: ring.thawedAt,
           mounted: ring.mounted,
           arrivals: ring.arrivals,

@@ -28,6 +28,7 @@ export class Ring implements Omit<RingFacts, 'configured' | 'expectedVotes' | 'i
   readonly departures = new Map<number, number>();
   readonly arrivals = new Map<number, number>();
   readonly mounted = new Map<number, readonly string[]>();
+  readonly startedAt = performance.now();
   answeredAt = never;
   steadyAt = never;
   heard: readonly number[] = [];

@@ -1,6 +1,6 @@
 /**
  * Decides after all hosts have lost each other at the same time. dlm then does not know which locks are still valid, and waits. One host
- * continues, and the others are reset.
+ * continues, and the others are reset. If only a smaller part waits, the larger part continues.
  */
 
 import { log } from '../../src/posix/log.ts';
@@ -25,17 +25,17 @@ const pause = 5_000;
 /** How many checks in a row must find a stalemate, because hosts that have just met exchange their states first. */
 const looksInARow = 2;
 /** How many checks follow after hosts have met again, because dlm needs some time to find a stalemate. */
-const looksAfterDoubt = 12;
+const looksAfterJoin = 12;
 
 export class Stalemate {
   readonly #host: StalemateHost;
   readonly #quorum: QuorumView;
-  readonly #ask: () => Promise<void>;
+  readonly #ask: () => Promise<boolean>;
   /** The host that continues, and how often hosts had joined when it was chosen. */
   #chosen: { readonly host: number; readonly joins: number } | undefined;
 
-  /** @param ask proposes to all hosts that this one continues. */
-  constructor(host: StalemateHost, quorum: QuorumView, ask: () => Promise<void>) {
+  /** @param ask proposes to all hosts that this one continues. Answers false if the LUNs decide instead. */
+  constructor(host: StalemateHost, quorum: QuorumView, ask: () => Promise<boolean>) {
     this.#host = host;
     this.#quorum = quorum;
     this.#ask = ask;
@@ -43,23 +43,30 @@ export class Stalemate {
 
   /** Checks for stalemates, and resolves them. */
   async watch(signal: AbortSignal): Promise<void> {
-    let lookedAt = performance.now();
-    let looksLeft = looksAfterDoubt;
+    let { joins } = this.#quorum;
+    let looksLeft = looksAfterJoin;
     let undecided = 0;
     while (!signal.aborted) {
       await rest(pause, signal);
-      if (this.#quorum.wasInDoubtSince(lookedAt)) looksLeft = looksAfterDoubt;
-      lookedAt = performance.now();
+      if (this.#quorum.joins !== joins) looksLeft = looksAfterJoin;
+      joins = this.#quorum.joins;
       if (looksLeft === 0 || this.#quorum.isCutOff) continue;
       looksLeft -= 1;
       try {
         undecided = (await this.#host.isUndecided()) ? undecided + 1 : 0;
-        if (undecided > 0) looksLeft = looksAfterDoubt;
-        if (undecided >= looksInARow) await this.#ask();
+        if (undecided > 0) looksLeft = looksAfterJoin;
+        if (undecided >= looksInARow) await this.#propose();
       } catch (error) {
         log('info', `the hosts' valid locks could not be determined: ${(error as Error).message}`);
       }
     }
+  }
+
+  /** A host that waits is reset before it answers. So if all hosts answer, the others do not wait, and keep their locks. */
+  async #propose(): Promise<void> {
+    const { present } = this.#quorum;
+    if (!(await this.#ask()) || !(await this.#host.isUndecided()) || this.#quorum.present !== present) return;
+    this.#host.reset('A larger part of the cluster has continued without it, and has its own locks');
   }
 
   /** Handles a proposal. All hosts receive proposals in the same order, so they choose the same host. */

@@ -27,6 +27,8 @@ export interface RingFacts {
   readonly expectedVotes: number;
   readonly isQuorate: boolean;
   readonly quorum: Pick<QuorumView, 'present' | 'mayBeFenced' | 'hasFenced' | 'wasInDoubtSince'>;
+  /** When the monitor has started. */
+  readonly startedAt: number;
   /** When the last probe was sent that corosync has returned. */
   readonly answeredAt: number;
   /** The same without the first answers after a silence. A corosync that was frozen gives those without the other hosts. */

@@ -87,7 +87,10 @@ export function holdsDlm({ now, times, ring, hasPowerFencing }: Facts, luns: rea
   const isLate = ({ safeAt }: Witness): boolean => now - safeAt >= times.late;
   // A new monitor cannot join a corosync that waits. If corosync has died instead, dlm_controld must notice that.
   if (ring.quorum.present.size === 0)
-    return mounted.some((lun) => lun.view === undefined || isLate(lun) || lun.losses.length > 0);
+    return (
+      now - ring.startedAt < times.late ||
+      mounted.some((lun) => lun.view === undefined || isLate(lun) || lun.losses.length > 0)
+    );
   // Hosts without slots are fenced only when dlm asks for it.
   const isWitnessed = !mounted.some(({ isMixed }) => isMixed);
   const isUndecided = ({ isPresent, isStill, isMarked, isStranded }: Loss): boolean =>

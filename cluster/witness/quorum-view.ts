@@ -20,8 +20,8 @@ export class QuorumView {
   #votes: Votes | undefined;
   #present: ReadonlySet<number> = new Set();
   readonly #fenced = new Set<number>();
-  /** Lost hosts that may continue without this one, because no majority had stayed here. */
-  readonly #rivals = new Set<number>();
+  /** Hosts that were lost while a majority stayed here. A new monitor knows of none. */
+  readonly #outvoted = new Set<number>();
   /** The number of the last join of each host. */
   readonly #lastJoin = new Map<number, number>();
   #joins = 0;
@@ -53,10 +53,9 @@ export class QuorumView {
     if (this.mayBeFenced) this.#doubtedAt = now;
     for (const host of present) if (!this.#present.has(host)) this.#lastJoin.set(host, ++this.#joins);
     const stayed = present.filter((host) => this.#present.has(host));
-    // Without corosync, this host knows of no loss.
-    if (present.length > 0 && stayed.length * 2 <= (this.#votes?.hosts ?? 0))
-      for (const host of this.#present) this.#rivals.add(host);
-    for (const host of present) this.#rivals.delete(host);
+    if (stayed.length * 2 > (this.#votes?.hosts ?? Number.POSITIVE_INFINITY))
+      for (const host of this.#present) this.#outvoted.add(host);
+    for (const host of present) this.#outvoted.delete(host);
     this.#present = new Set(present);
     for (const host of present) this.#fenced.delete(host);
     if (this.mayBeFenced) this.#doubtedAt = now;
@@ -89,13 +88,20 @@ export class QuorumView {
   }
 
   /**
-   * Whether the present hosts need no LUN to know that they continue. More than half of the hosts could start without them. A rival does
-   * not know of hosts that have booted since the split, so it can fence a majority that has them.
+   * Whether an absent host may continue without this one. It does not know of hosts that have booted since the split, so it can fence a
+   * majority that has them.
    */
+  get hasRival(): boolean {
+    const isRival = (host: number): boolean =>
+      !this.#present.has(host) && !this.#fenced.has(host) && !this.#outvoted.has(host);
+    return this.#votes?.members.some(({ nodeId }) => isRival(nodeId)) === true;
+  }
+
+  /** Whether the present hosts need no LUN to know that they continue. More than half of the hosts could start without them. */
   get isBacked(): boolean {
-    const members = this.#votes?.members ?? [];
-    if (members.some(({ nodeId }) => this.#rivals.has(nodeId) && !this.#fenced.has(nodeId))) return false;
-    return !this.mayBeFenced && this.#present.size * 2 >= members.length;
+    return (
+      !this.hasRival && !this.mayBeFenced && this.#present.size * 2 >= (this.#votes?.members.length ?? 0)
+    );
   }
 
   /** Whether this host may have been fenced since a time without hearing of it. */

@@ -20,6 +20,28 @@ function isolate(pool: Pool, victim = shuffled(pool)[0] as SimulatedHost) {
   };
 }
 
+/** Hosts that had left boot on the side of a host without storage. Together they are a majority, while the other side fences that host. */
+function bootBesideLostHost(afterBoot: (victim: SimulatedHost) => void): Case {
+  return {
+    ...resetsOne,
+    applies: ({ hosts, haTimeout }) => hosts > 2 && haTimeout !== undefined,
+    async run(pool) {
+      const [victim, , ...off] = shuffled(pool) as [SimulatedHost, SimulatedHost, ...SimulatedHost[]];
+      for (const host of off) await shutDown(pool, host);
+      const end = split(pool, (host) => Number(host === victim || off.includes(host)));
+      const paths = [...victim.paths.values()].flat();
+      for (const path of paths) path.state = 'silent';
+      await pool.clock.run(25_000);
+      for (const host of off) host.start();
+      await pool.clock.run(10_000);
+      afterBoot(victim);
+      await pool.clock.run(190_000);
+      for (const path of paths) path.state = 'well';
+      end();
+    },
+  };
+}
+
 export const rareCases: Readonly<Record<string, Case>> = {
   'a fenced host gets the network back before the storage': {
     ...resetsOne,
@@ -206,19 +228,34 @@ export const rareCases: Readonly<Record<string, Case>> = {
       end();
     },
   },
-  'hosts that had left boot beside a host that has lost both networks': {
+  'hosts that had left boot beside a host that has lost both networks': bootBesideLostHost(() => {}),
+  'a monitor restarts without both networks, and hosts that had left boot beside it': bootBesideLostHost(
+    (victim) => victim.startMonitor(),
+  ),
+  'a host is upgraded at the end of its freeze': {
     ...resetsOne,
-    applies: ({ hosts, haTimeout }) => hosts > 2 && haTimeout !== undefined,
+    shape: { isUpgrading: true },
+    applies: ({ hosts, haTimeout }) => hosts > 2 && haTimeout === undefined,
     async run(pool) {
-      const [victim, , ...off] = shuffled(pool) as [SimulatedHost, SimulatedHost, ...SimulatedHost[]];
-      for (const host of off) await shutDown(pool, host);
-      const end = split(pool, (host) => Number(host === victim || off.includes(host)));
-      const paths = [...victim.paths.values()].flat();
-      for (const path of paths) path.state = 'silent';
-      await pool.clock.run(25_000);
-      for (const host of off) host.start();
-      await pool.clock.run(200_000);
-      for (const path of paths) path.state = 'well';
+      const [victim] = pool.hosts as [SimulatedHost];
+      victim.freeze();
+      while (pool.corosync.nodeOf(2)?.ring.some(({ id }) => id === victim.id)) await pool.clock.run(500);
+      Object.assign(victim, { isUpgraded: true }).startMonitor();
+      victim.thaw({ hasToken: true });
+      await pool.clock.run(60_000);
+    },
+  },
+  'the larger side of a long split hears a host of the other side for a moment': {
+    mayReset: (hosts) => (hosts - 1) >> 1,
+    applies: ({ hosts, haTimeout }) => hosts > 2 && haTimeout === undefined,
+    async run(pool) {
+      const smaller = pool.hosts.slice(0, (pool.hosts.length - 1) >> 1);
+      const end = split(pool, (host) => Number(smaller.includes(host)));
+      await pool.clock.run(60_000);
+      pool.corosync.move(1, 0);
+      await pool.clock.run(5_000);
+      pool.corosync.move(1, 1);
+      await pool.clock.run(240_000);
       end();
     },
   },

@@ -35,7 +35,7 @@ function findFailure(rule: string, first = 1): string | undefined {
 const chosen = positionals.length > 0 ? positionals : Object.keys(rules);
 let missed = 0;
 for (const rule of chosen) {
-  const failure = run('--cases', '--hosts', '2,3,4', '--without', rule) ?? findFailure(rule);
+  const failure = run('--cases', '--hosts', '2,3,4,5', '--without', rule) ?? findFailure(rule);
   if (failure === undefined) missed += 1;
   process.stdout.write(`${rule}: ${failure ?? `NOT NOTICED in ${pools} pools`}\n`);
 }

@@ -141,8 +141,18 @@ export const rules: Readonly<Record<string, Removal>> = {
   'count a restarted host again although its old slot is marked': ['witness/sides.ts', ' && !isOutdated', ''],
   'renew no lease by hosts that have booted since a split': [
     'witness/quorum-view.ts',
-    'this.#rivals.add(host)',
-    'void host',
+    '!this.hasRival && ',
+    '',
+  ],
+  'keep a side during a second wait of corosync': [
+    'witness/decide.ts',
+    '(ring.heard.length > 0 ? 2 : 1)',
+    '1',
+  ],
+  'hold dlm while a new monitor joins': [
+    'witness/own-state.ts',
+    'now - ring.startedAt < times.late',
+    'false',
   ],
   'start with a majority': [
     'witness/decide.ts',
