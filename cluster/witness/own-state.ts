@@ -86,17 +86,15 @@ export function holdsDlm({ now, times, ring, hasPowerFencing }: Facts, luns: rea
   if (hasPowerFencing || ring.configured.length <= 2 || mounted.length === 0) return false;
   const isLate = ({ safeAt }: Witness): boolean => now - safeAt >= times.late;
   // A new monitor cannot join a corosync that waits. If corosync has died instead, dlm_controld must notice that.
+  const isNew = ring.changedAt < ring.startedAt && now - ring.startedAt < times.gap;
   if (ring.quorum.present.size === 0)
-    return (
-      now - ring.startedAt < times.late ||
-      mounted.some((lun) => lun.view === undefined || isLate(lun) || lun.losses.length > 0)
-    );
+    return isNew || mounted.some((lun) => lun.view === undefined || isLate(lun) || lun.losses.length > 0);
   // Hosts without slots are fenced only when dlm asks for it.
   const isWitnessed = !mounted.some(({ isMixed }) => isMixed);
   const isUndecided = ({ isPresent, isStill, isMarked, isStranded }: Loss): boolean =>
     isStranded || (isPresent && !isStill && !isMarked);
   return (
-    now - ring.answeredAt >= times.late ||
+    now - ring.steadyAt >= times.late ||
     mounted.some((lun) => isLate(lun) || (isWitnessed && lun.losses.some(isUndecided)))
   );
 }

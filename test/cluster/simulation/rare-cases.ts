@@ -232,15 +232,18 @@ export const rareCases: Readonly<Record<string, Case>> = {
   'a monitor restarts without both networks, and hosts that had left boot beside it': bootBesideLostHost(
     (victim) => victim.startMonitor(),
   ),
-  'a host is upgraded at the end of its freeze': {
+  'hosts are upgraded, one of them at the end of its freeze': {
     ...resetsOne,
     shape: { isUpgrading: true },
     applies: ({ hosts, haTimeout }) => hosts > 2 && haTimeout === undefined,
     async run(pool) {
       const [victim] = pool.hosts as [SimulatedHost];
       victim.freeze();
-      while (pool.corosync.nodeOf(2)?.ring.some(({ id }) => id === victim.id)) await pool.clock.run(500);
-      Object.assign(victim, { isUpgraded: true }).startMonitor();
+      await pool.clock.run(10_000);
+      for (const host of pool.hosts) Object.assign(host, { isUpgraded: true }).startMonitor();
+      while (pool.corosync.nodeOf(2)?.ring.some(({ id }) => id === victim.id)) await pool.clock.run(50);
+      // Before the others have fenced it.
+      await pool.clock.run(1_750);
       victim.thaw({ hasToken: true });
       await pool.clock.run(60_000);
     },

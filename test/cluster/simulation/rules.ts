@@ -149,11 +149,12 @@ export const rules: Readonly<Record<string, Removal>> = {
     '(ring.heard.length > 0 ? 2 : 1)',
     '1',
   ],
-  'hold dlm while a new monitor joins': [
+  'hold dlm until the ring is steady': [
     'witness/own-state.ts',
-    'now - ring.startedAt < times.late',
-    'false',
+    'now - ring.steadyAt >=',
+    'now - ring.answeredAt >=',
   ],
+  'hold dlm while a new monitor joins': ['witness/own-state.ts', 'now - ring.startedAt < times.gap', 'false'],
   'start with a majority': [
     'witness/decide.ts',
     'quorum.present.size * 2 > configured.length ||',
