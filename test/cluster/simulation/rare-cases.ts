@@ -20,6 +20,28 @@ function isolate(pool: Pool, victim = shuffled(pool)[0] as SimulatedHost) {
   };
 }
 
+function upgrade(host: SimulatedHost): void {
+  Object.assign(host, { isUpgraded: true }).startMonitor();
+}
+
+/** @param early the number of hosts that are upgraded before the first one is cut off. */
+function upgradeInSplit(early: number): Case {
+  return {
+    ...resetsOne,
+    shape: { isUpgrading: true },
+    applies: ({ hosts, haTimeout }) => hosts > 2 && haTimeout === undefined,
+    async run(pool) {
+      pool.hosts.slice(0, early).forEach(upgrade);
+      await pool.clock.run(10_000);
+      const end = split(pool, ({ id }) => Number(id === 1));
+      await pool.clock.run(1_000);
+      pool.hosts.slice(early).forEach(upgrade);
+      await pool.clock.run(200_000);
+      end();
+    },
+  };
+}
+
 /** Hosts that had left boot on the side of a host without storage. Together they are a majority, while the other side fences that host. */
 function bootBesideLostHost(afterBoot: (victim: SimulatedHost) => void): Case {
   return {
@@ -240,7 +262,7 @@ export const rareCases: Readonly<Record<string, Case>> = {
       const [victim] = pool.hosts as [SimulatedHost];
       victim.freeze();
       await pool.clock.run(10_000);
-      for (const host of pool.hosts) Object.assign(host, { isUpgraded: true }).startMonitor();
+      pool.hosts.forEach(upgrade);
       while (pool.corosync.nodeOf(2)?.ring.some(({ id }) => id === victim.id)) await pool.clock.run(50);
       // Before the others have fenced it.
       await pool.clock.run(1_750);
@@ -262,16 +284,6 @@ export const rareCases: Readonly<Record<string, Case>> = {
       end();
     },
   },
-  'hosts are upgraded while one is cut off': {
-    ...resetsOne,
-    shape: { isUpgrading: true },
-    applies: ({ hosts, haTimeout }) => hosts > 2 && haTimeout === undefined,
-    async run(pool) {
-      const end = split(pool, ({ id }) => Number(id === 1));
-      await pool.clock.run(1_000);
-      for (const host of pool.hosts) Object.assign(host, { isUpgraded: true }).startMonitor();
-      await pool.clock.run(200_000);
-      end();
-    },
-  },
+  'hosts are upgraded while one is cut off': upgradeInSplit(0),
+  'an upgraded host is cut off while the others are upgraded': upgradeInSplit(1),
 };
