@@ -84,11 +84,10 @@ export function whySuspend({ now, times, ring, self }: Facts, lun: Witness): str
 export function holdsDlm({ now, times, ring, hasPowerFencing }: Facts, luns: readonly Witness[]): boolean {
   const mounted = luns.filter(({ isJoining }) => !isJoining);
   if (hasPowerFencing || ring.configured.length <= 2 || mounted.length === 0) return false;
-  const isLate = ({ safeAt }: Witness): boolean => now - safeAt >= times.late;
-  // A new monitor cannot join a corosync that waits. If corosync has died instead, dlm_controld must notice that.
-  const isNew = ring.changedAt < ring.startedAt && now - ring.startedAt < times.gap;
+  // A new monitor cannot join a corosync that waits, at most twice. If corosync has died instead, dlm_controld must notice that.
   if (ring.quorum.present.size === 0)
-    return isNew || mounted.some((lun) => lun.view === undefined || isLate(lun) || lun.losses.length > 0);
+    return ring.changedAt < ring.startedAt && now - ring.startedAt < 2 * times.gap;
+  const isLate = ({ safeAt }: Witness): boolean => now - safeAt >= times.late;
   // Hosts without slots are fenced only when dlm asks for it.
   const isWitnessed = !mounted.some(({ isMixed }) => isMixed);
   const isUndecided = ({ isPresent, isStill, isMarked, isStranded }: Loss): boolean =>

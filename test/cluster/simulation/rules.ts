@@ -135,7 +135,7 @@ export const rules: Readonly<Record<string, Removal>> = {
   ],
   'hold dlm_controld while the monitor cannot join': [
     'witness/own-state.ts',
-    'lun.view === undefined || isLate(lun) || lun.losses.length > 0',
+    'ring.changedAt < ring.startedAt',
     'false',
   ],
   'count a restarted host again although its old slot is marked': ['witness/sides.ts', ' && !isOutdated', ''],
@@ -154,7 +154,6 @@ export const rules: Readonly<Record<string, Removal>> = {
     'now - ring.steadyAt >=',
     'now - ring.answeredAt >=',
   ],
-  'hold dlm while a new monitor joins': ['witness/own-state.ts', 'now - ring.startedAt < times.gap', 'false'],
   'start with a majority': [
     'witness/decide.ts',
     'quorum.present.size * 2 > configured.length ||',
