@@ -19,7 +19,7 @@ export const frontObject = { 'qom-type': 'throttle-group', id: 'unlimited' } as 
 /**
  * Bytes that QEMU allocates ahead of the writes to an image's file. Otherwise gfs2 waits for its journal at
  * each direct write behind the end of the file. QEMU returns the unused part when writes stop. After a killed
- * process, the next activation does that.
+ * process, the next activation does that. Scattered first writes are no faster with 4 or 64 MiB.
  */
 export const growth = 16 << 20;
 
