@@ -1,8 +1,6 @@
-import { expect, it, vi } from 'vitest';
+import { expect, it } from 'vitest';
 import { QuorumView } from '../witness/quorum-view.ts';
 import { Stalemate } from './stalemate.ts';
-
-vi.mock('../../src/wait.ts', () => ({ rest: async () => {} }));
 
 /** Starts node 3 of three. Its dlm waits for a decision. */
 function startHost(present: readonly number[], ask = async () => true) {
@@ -35,12 +33,10 @@ it.each([
   ['is reset if the others answer, and so keep their locks', [1, 2, 3], 1],
   ['continues if the others are reset', [3], 0],
 ])('a host that proposes itself %s', async (_, afterwards, count) => {
-  const end = new AbortController();
   const { quorum, resets, stalemate } = startHost([1, 2, 3], async () => {
     if (afterwards.length < quorum.present.size) quorum.update(afterwards, 1);
-    end.abort();
     return true;
   });
-  await stalemate.watch(end.signal);
+  await stalemate.propose();
   expect(resets).toHaveLength(count);
 });

@@ -43,27 +43,29 @@ export class Stalemate {
 
   /** Checks for stalemates, and resolves them. */
   async watch(signal: AbortSignal): Promise<void> {
-    let { joins } = this.#quorum;
+    let { joins, present } = this.#quorum;
     let looksLeft = looksAfterJoin;
     let undecided = 0;
     while (!signal.aborted) {
       await rest(pause, signal);
       if (this.#quorum.joins !== joins) looksLeft = looksAfterJoin;
-      joins = this.#quorum.joins;
+      // dlm may not have noticed yet that the other hosts are gone.
+      if (this.#quorum.present !== present) undecided = 0;
+      ({ joins, present } = this.#quorum);
       if (looksLeft === 0 || this.#quorum.isCutOff) continue;
       looksLeft -= 1;
       try {
         undecided = (await this.#host.isUndecided()) ? undecided + 1 : 0;
         if (undecided > 0) looksLeft = looksAfterJoin;
-        if (undecided >= looksInARow) await this.#propose();
+        if (undecided >= looksInARow) await this.propose();
       } catch (error) {
         log('info', `the hosts' valid locks could not be determined: ${(error as Error).message}`);
       }
     }
   }
 
-  /** A host that waits is reset before it answers. So if all hosts answer, the others do not wait, and keep their locks. */
-  async #propose(): Promise<void> {
+  /** Proposes that this host continues. Another host that waits is reset before it answers. So if all answer, they keep their locks. */
+  async propose(): Promise<void> {
     const { present } = this.#quorum;
     if (!(await this.#ask()) || !(await this.#host.isUndecided()) || this.#quorum.present !== present) return;
     this.#host.reset('A larger part of the cluster has continued without it, and has its own locks');
