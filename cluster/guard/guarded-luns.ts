@@ -10,6 +10,7 @@ import type { Key } from '../reservations/index.ts';
 
 const folder = (): string => `${hostPaths.run}/guarded`;
 const replacements = (): string => `${hostPaths.run}/replaced`;
+const outages = (): string => `${hostPaths.run}/unsafe`;
 
 /** The keys by the LUNs' SCSI ids. */
 export function readGuardedLuns(): ReadonlyMap<string, Key> {
@@ -28,8 +29,9 @@ function noteGuardedLun(scsiId: string, key: Key): void {
 }
 
 function forgetGuardedLun(scsiId: string): void {
-  // This comes first, because a stale note would reset the host after its next attach.
+  // These come first, because a stale note would reset the host after its next attach.
   rmSync(`${replacements()}/${scsiId}`, { force: true });
+  noteUnsafe(scsiId, undefined);
   rmSync(`${folder()}/${scsiId}`, { force: true });
 }
 
@@ -38,9 +40,26 @@ function noteReplacement(scsiId: string, sentence: string): void {
   writeFileAtomically(`${replacements()}/${scsiId}`, `${sentence}\n`);
 }
 
-function readReplacement(scsiId: string): string | undefined {
+/** The host's monotonic time at which `performance.now()` of this process began. */
+const origin = (): number => Number(process.hrtime.bigint()) / 1e6 - performance.now();
+
+function noteUnsafe(scsiId: string, since: number | undefined): void {
+  if (since === undefined) {
+    rmSync(`${outages()}/${scsiId}`, { force: true });
+    return;
+  }
+  makeHostFolder(outages());
+  writeFileAtomically(`${outages()}/${scsiId}`, `${Math.round(origin() + since)}\n`);
+}
+
+function readUnsafe(scsiId: string): number | undefined {
+  const text = readNote(`${outages()}/${scsiId}`) ?? '';
+  return /^\d+$/.test(text) ? Number(text) - origin() : undefined;
+}
+
+function readNote(path: string): string | undefined {
   try {
-    return readFileSync(`${replacements()}/${scsiId}`, 'utf8').trim();
+    return readFileSync(path, 'utf8').trim();
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined;
     throw error;
@@ -55,6 +74,9 @@ export interface GuardedLuns {
   /** Notes that a path has led to another LUN. A later monitor may find the mapping repaired, and must not resume the writes. */
   noteReplacement(scsiId: string, sentence: string): void;
   readReplacement(scsiId: string): string | undefined;
+  /** Notes since when this host has neither the LUN nor a majority, by `performance.now()`. Undefined removes the note. */
+  noteUnsafe(scsiId: string, since: number | undefined): void;
+  readUnsafe(scsiId: string): number | undefined;
 }
 
 export const guardedLuns: GuardedLuns = {
@@ -62,5 +84,7 @@ export const guardedLuns: GuardedLuns = {
   note: noteGuardedLun,
   forget: forgetGuardedLun,
   noteReplacement,
-  readReplacement,
+  readReplacement: (scsiId) => readNote(`${replacements()}/${scsiId}`),
+  noteUnsafe,
+  readUnsafe,
 };

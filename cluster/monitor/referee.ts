@@ -1,4 +1,7 @@
 /** Collects the facts for witness/decide.ts, and carries out the parts of its decision that need no LUN. */
+import { log } from '../../src/posix/log.ts';
+import { messageOf } from '../../src/text/error-message.ts';
+import type { GuardedLuns } from '../guard/guarded-luns.ts';
 import type { GuardedLun } from '../guard/requests.ts';
 import { hostBeside } from '../reservations/keys.ts';
 import { type Account, Accountant } from '../witness/account.ts';
@@ -12,6 +15,7 @@ import { WriteSuspension, type WriteSuspensionHost } from './write-suspension.ts
 export interface RefereeHost extends WriteSuspensionHost {
   readonly times: Times;
   readonly hasPowerFencing: boolean;
+  readonly guarded: GuardedLuns;
   /** The numbers of the hosts in corosync's configuration file. */
   configuredHosts(): readonly number[];
   /** Resets the host at once. */
@@ -101,7 +105,19 @@ export class Referee {
     if (decision.reset !== undefined) this.#host.reset(decision.reset);
     for (const host of decision.fenced) quorum.fenced(host);
     ring.carryOut(decision);
+    for (const lun of luns) if (!lun.isJoining) this.#noteSafety(lun);
     return decision;
+  }
+
+  #noteSafety(lun: WatchedLun): void {
+    const isUnsafe = performance.now() - lun.safeAt >= this.#host.times.late;
+    if (isUnsafe === lun.isNotedUnsafe) return;
+    lun.isNotedUnsafe = isUnsafe;
+    try {
+      this.#host.guarded.noteUnsafe(lun.scsiId, isUnsafe ? lun.safeAt : undefined);
+    } catch (error) {
+      log('error', `a new monitor would not know the state of the LUN ${lun.scsiId}: ${messageOf(error)}`);
+    }
   }
 
   /** The same, with the part for one LUN. Undefined if the LUN was released. */

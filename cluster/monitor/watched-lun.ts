@@ -28,6 +28,8 @@ export class WatchedLun {
   isPersistent = false;
   outage: LunFacts['outage'];
   safeAt = performance.now();
+  /** Whether a later monitor would find a note of `safeAt`. */
+  isNotedUnsafe = false;
   provenAt = Number.NEGATIVE_INFINITY;
   unprovenSince: number | undefined;
   wasMissing = false;

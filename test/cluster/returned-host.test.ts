@@ -16,6 +16,8 @@ function startHost(pathsTo: () => readonly LunPath[]) {
     forget: () => {},
     noteReplacement: () => {},
     readReplacement: () => undefined,
+    noteUnsafe: () => {},
+    readUnsafe: () => undefined,
   };
   const { contact, luns, kernel } = startLoneMonitor({ hosts: [1, 2], self: 2, guarded, pathsTo });
   return { contact, luns, resets: kernel.resets };

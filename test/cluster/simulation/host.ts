@@ -27,6 +27,7 @@ export class SimulatedHost {
   /** The LUNs that the monitor has noted in this boot. */
   readonly guarded = new Map<string, Key>();
   readonly replacements = new Map<string, string>();
+  readonly unsafeSince = new Map<string, number | undefined>();
   isAlive = false;
   /** False while it has only the cluster's other networks. */
   hasManagement = true;
@@ -102,6 +103,7 @@ export class SimulatedHost {
     this.#thaw = undefined;
     this.guarded.clear();
     this.replacements.clear();
+    this.unsafeSince.clear();
     for (const each of pool.luns) {
       // New sessions have no registrations. The array keeps those of the old sessions.
       const names = ['a', 'b'].map((port) => `host${this.life} ${port} ${each.id}`);

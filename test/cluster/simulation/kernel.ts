@@ -14,7 +14,7 @@ const toolTime = 300;
 
 export function kernelOf(pool: Pool, host: SimulatedHost, process: Process): Host {
   const { corosync } = pool;
-  const { id, guarded, replacements } = host;
+  const { id, guarded, replacements, unsafeSince } = host;
   const running = (): Promise<void> => new Promise((resolve) => process.whenRunning(resolve));
   const setSuspended = async (scsiId: string, isSuspended: boolean): Promise<void> => {
     await running();
@@ -37,9 +37,14 @@ export function kernelOf(pool: Pool, host: SimulatedHost, process: Process): Hos
     guarded: {
       read: () => new Map(guarded),
       note: (scsiId, key) => process.whenRunning(() => guarded.set(scsiId, key)),
-      forget: (scsiId) => process.whenRunning(() => guarded.delete(scsiId) && replacements.delete(scsiId)),
+      forget: (scsiId) =>
+        process.whenRunning(() => {
+          for (const notes of [replacements, unsafeSince, guarded]) notes.delete(scsiId);
+        }),
       noteReplacement: (scsiId, sentence) => process.whenRunning(() => replacements.set(scsiId, sentence)),
       readReplacement: (scsiId) => replacements.get(scsiId),
+      noteUnsafe: (scsiId, since) => process.whenRunning(() => unsafeSince.set(scsiId, since)),
+      readUnsafe: (scsiId) => unsafeSince.get(scsiId),
     },
     async joinGroup() {
       await running();

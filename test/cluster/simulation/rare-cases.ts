@@ -20,6 +20,24 @@ function isolate(pool: Pool, victim = shuffled(pool)[0] as SimulatedHost) {
   };
 }
 
+function isolateWithoutLease(meanwhile: (victim: SimulatedHost | undefined) => void): Case {
+  return {
+    ...resetsOne,
+    applies: ({ haTimeout }) => haTimeout !== undefined,
+    async run(pool) {
+      const victim = pool.hosts.find(({ toolstack }) => toolstack?.isCoordinator === false);
+      if (victim?.toolstack !== undefined) victim.toolstack.isDisabled = true;
+      await pool.clock.run(10_000);
+      const { repairNetwork, repairStorage } = isolate(pool, victim);
+      await pool.clock.run(90_000);
+      meanwhile(victim);
+      await pool.clock.run(150_000);
+      repairNetwork();
+      repairStorage();
+    },
+  };
+}
+
 function upgrade(host: SimulatedHost): void {
   Object.assign(host, { isUpgraded: true }).startMonitor();
 }
@@ -109,19 +127,10 @@ export const rareCases: Readonly<Record<string, Case>> = {
     applies: ({ haTimeout }) => haTimeout === undefined,
     run: (pool) => happen(pool, 'a host freezes, and its registration reaches the LUN after its fence', 60),
   },
-  'a host without a lease loses both networks for long': {
-    ...resetsOne,
-    applies: ({ haTimeout }) => haTimeout !== undefined,
-    async run(pool) {
-      const victim = pool.hosts.find(({ toolstack }) => toolstack?.isCoordinator === false);
-      if (victim?.toolstack !== undefined) victim.toolstack.isDisabled = true;
-      await pool.clock.run(10_000);
-      const { repairNetwork, repairStorage } = isolate(pool, victim);
-      await pool.clock.run(240_000);
-      repairNetwork();
-      repairStorage();
-    },
-  },
+  'a host without a lease loses both networks for long': isolateWithoutLease(() => {}),
+  'the monitor of a host without a lease restarts without both networks': isolateWithoutLease((victim) =>
+    victim?.startMonitor(),
+  ),
   "a LUN's mapping is repaired while the monitor restarts": {
     ...resetsOne,
     async run(pool) {

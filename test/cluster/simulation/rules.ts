@@ -154,6 +154,11 @@ export const rules: Readonly<Record<string, Removal>> = {
     'now - ring.steadyAt >=',
     'now - ring.answeredAt >=',
   ],
+  'count the longest gap across a restart of the monitor': [
+    'monitor/luns.ts',
+    'host.guarded.readUnsafe(scsiId)',
+    'undefined',
+  ],
   'start with a majority': [
     'witness/decide.ts',
     'quorum.present.size * 2 > configured.length ||',
