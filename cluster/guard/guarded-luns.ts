@@ -10,7 +10,7 @@ import type { Key } from '../reservations/index.ts';
 
 const folder = (): string => `${hostPaths.run}/guarded`;
 const replacements = (): string => `${hostPaths.run}/replaced`;
-const outages = (): string => `${hostPaths.run}/unsafe`;
+const unsafeLuns = (): string => `${hostPaths.run}/unsafe`;
 
 /** The keys by the LUNs' SCSI ids. */
 export function readGuardedLuns(): ReadonlyMap<string, Key> {
@@ -45,15 +45,15 @@ const origin = (): number => Number(process.hrtime.bigint()) / 1e6 - performance
 
 function noteUnsafe(scsiId: string, since: number | undefined): void {
   if (since === undefined) {
-    rmSync(`${outages()}/${scsiId}`, { force: true });
+    rmSync(`${unsafeLuns()}/${scsiId}`, { force: true });
     return;
   }
-  makeHostFolder(outages());
-  writeFileAtomically(`${outages()}/${scsiId}`, `${Math.round(origin() + since)}\n`);
+  makeHostFolder(unsafeLuns());
+  writeFileAtomically(`${unsafeLuns()}/${scsiId}`, `${Math.round(origin() + since)}\n`);
 }
 
 function readUnsafe(scsiId: string): number | undefined {
-  const text = readNote(`${outages()}/${scsiId}`) ?? '';
+  const text = readNote(`${unsafeLuns()}/${scsiId}`) ?? '';
   return /^\d+$/.test(text) ? Number(text) - origin() : undefined;
 }
 

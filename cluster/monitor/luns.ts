@@ -49,7 +49,8 @@ export class Luns {
     for (const [scsiId, key] of host.guarded.read()) {
       const lun = new WatchedLun(scsiId, key, false);
       lun.reader.replacement = host.guarded.readReplacement(scsiId);
-      // The other hosts rely on a reset after the longest gap, also if the monitor restarts. A new one only gets time for a heartbeat.
+      // The other hosts rely on a reset after the longest gap, also if the monitor restarts.
+      // So a new monitor continues the count, and gets only enough time for a heartbeat.
       const unsafeSince = host.guarded.readUnsafe(scsiId);
       lun.isNotedUnsafe = unsafeSince !== undefined;
       lun.safeAt = Math.max(unsafeSince ?? lun.safeAt, lun.safeAt - host.times.gap + host.times.late);
