@@ -60,6 +60,14 @@ async function fence(by: MonitorProcess, host: number): Promise<void> {
   );
 }
 
+/** Waits until the first LUN refuses a host that has left it. If that host held the reservation, another one must reserve again. */
+async function awaitRefusal(host: MonitorProcess): Promise<void> {
+  await vi.waitFor(
+    async () => expect(await host.ask('write 1')).toMatchObject({ value: [false, false] }),
+    60_000,
+  );
+}
+
 const every = { value: [true, true] };
 
 describe('hosts that share the LUNs of a real array, and a real corosync', () => {
@@ -167,6 +175,7 @@ describe('hosts that share the LUNs of a real array, and a real corosync', () =>
     const { network, hosts } = await startHosts(2);
     const [one, two] = hosts as [MonitorProcess, MonitorProcess];
     await two.ask('shut down');
+    await awaitRefusal(two);
     await network.cut(2);
     await network.settled([2]);
     await fence(two, 1);
@@ -181,10 +190,7 @@ describe('hosts that share the LUNs of a real array, and a real corosync', () =>
     const { hosts } = await startHosts(2);
     const [one, two] = hosts as [MonitorProcess, MonitorProcess];
     expect(await two.ask('shut down lun2')).toMatchObject({ value: [{ scsiId: 'lun2' }] });
-    await vi.waitFor(
-      async () => expect(await two.ask('write 1')).toMatchObject({ value: [false, false] }),
-      60_000,
-    );
+    await awaitRefusal(two);
     expect(await two.ask('write 2')).toMatchObject(every);
     expect(await one.ask('write 1')).toMatchObject(every);
   });
