@@ -112,11 +112,13 @@ export class Referee {
   #noteSafety(lun: WatchedLun): void {
     const isUnsafe = performance.now() - lun.safeAt >= this.#host.times.late;
     if (isUnsafe === lun.isNotedUnsafe) return;
-    lun.isNotedUnsafe = isUnsafe;
     try {
       this.#host.guarded.noteUnsafe(lun.scsiId, isUnsafe ? lun.safeAt : undefined);
+      lun.isNotedUnsafe = isUnsafe;
     } catch (error) {
-      log('error', `a new monitor would not know the state of the LUN ${lun.scsiId}: ${messageOf(error)}`);
+      if (lun.isNotedUnsafe !== undefined)
+        log('error', `a new monitor would not know the state of the LUN ${lun.scsiId}: ${messageOf(error)}`);
+      lun.isNotedUnsafe = undefined;
     }
   }
 

@@ -28,8 +28,8 @@ export class WatchedLun {
   isPersistent = false;
   outage: LunFacts['outage'];
   safeAt = performance.now();
-  /** Whether a later monitor would find a note of `safeAt`. */
-  isNotedUnsafe = false;
+  /** Whether a later monitor would find a note of `safeAt`. Undefined after a failed change of that note. */
+  isNotedUnsafe: boolean | undefined = false;
   provenAt = Number.NEGATIVE_INFINITY;
   unprovenSince: number | undefined;
   wasMissing = false;

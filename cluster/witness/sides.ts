@@ -1,6 +1,6 @@
 /** Picks the side that continues after a split. Safety does not depend on this choice: two sides that both win cost more resets. */
 import type { Facts } from './facts.ts';
-import type { Witness } from './losses.ts';
+import type { Loss, Witness } from './losses.ts';
 
 export interface Standing {
   /** The hosts that keep their locks together with this one. */
@@ -30,7 +30,11 @@ export function findStanding(facts: Facts, luns: readonly Witness[]): Standing {
   );
   // It ends, because two such hosts would wait for each other.
   const yields = side.length <= 1 && facts.now - thawedAt < 3 * facts.times.dead;
-  const rival = running.find(({ isMarked, slot }) => !isMarked && outranks(slot.side, yields ? [] : side));
+  // A restarted host is on both sides of one ring. Each side learns of its restart at another time.
+  const restarted = side.filter((id) => losses.some(({ host }) => host === id));
+  const sideOf = ({ isPresent, slot }: Loss): readonly number[] =>
+    isPresent ? [...new Set([...slot.side, ...restarted])] : slot.side;
+  const rival = running.find((loss) => !loss.isMarked && outranks(sideOf(loss), yields ? [] : side));
   const known = [...running, ...losses.filter(({ isMarked, isOutdated }) => isMarked && !isOutdated)].map(
     ({ host }) => host,
   );

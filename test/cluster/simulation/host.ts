@@ -36,6 +36,8 @@ export class SimulatedHost {
   /** Whether it was frozen since its start. */
   hasSlept = false;
   hasDlm = true;
+  /** False while /run is full. */
+  hasRoomForNotes = true;
   /** Whether it has the current monitor. Otherwise it has the released one. */
   isUpgraded: boolean;
   /** Whether it has booted with the current version. */

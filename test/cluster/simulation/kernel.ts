@@ -43,7 +43,10 @@ export function kernelOf(pool: Pool, host: SimulatedHost, process: Process): Hos
         }),
       noteReplacement: (scsiId, sentence) => process.whenRunning(() => replacements.set(scsiId, sentence)),
       readReplacement: (scsiId) => replacements.get(scsiId),
-      noteUnsafe: (scsiId, since) => process.whenRunning(() => unsafeSince.set(scsiId, since)),
+      noteUnsafe(scsiId, since) {
+        if (since !== undefined && !host.hasRoomForNotes) throw new Error('no space left on device');
+        process.whenRunning(() => unsafeSince.set(scsiId, since));
+      },
       readUnsafe: (scsiId) => unsafeSince.get(scsiId),
     },
     async joinGroup() {

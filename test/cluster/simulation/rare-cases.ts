@@ -20,7 +20,11 @@ function isolate(pool: Pool, victim = shuffled(pool)[0] as SimulatedHost) {
   };
 }
 
-function isolateWithoutLease(meanwhile: (victim: SimulatedHost | undefined) => void): Case {
+/** @param isRunFull whether the host cannot write to /run for the first 30 s. */
+function isolateWithoutLease(
+  meanwhile: (victim: SimulatedHost | undefined) => void,
+  isRunFull = false,
+): Case {
   return {
     ...resetsOne,
     applies: ({ haTimeout }) => haTimeout !== undefined,
@@ -29,7 +33,10 @@ function isolateWithoutLease(meanwhile: (victim: SimulatedHost | undefined) => v
       if (victim?.toolstack !== undefined) victim.toolstack.isDisabled = true;
       await pool.clock.run(10_000);
       const { repairNetwork, repairStorage } = isolate(pool, victim);
-      await pool.clock.run(90_000);
+      for (const host of pool.hosts) host.hasRoomForNotes = !isRunFull;
+      await pool.clock.run(30_000);
+      for (const host of pool.hosts) host.hasRoomForNotes = true;
+      await pool.clock.run(60_000);
       meanwhile(victim);
       await pool.clock.run(150_000);
       repairNetwork();
@@ -131,6 +138,8 @@ export const rareCases: Readonly<Record<string, Case>> = {
   'the monitor of a host without a lease restarts without both networks': isolateWithoutLease((victim) =>
     victim?.startMonitor(),
   ),
+  'a host without a lease loses both networks while /run is full, and its monitor restarts':
+    isolateWithoutLease((victim) => victim?.startMonitor(), true),
   "a LUN's mapping is repaired while the monitor restarts": {
     ...resetsOne,
     async run(pool) {
@@ -238,6 +247,31 @@ export const rareCases: Readonly<Record<string, Case>> = {
       await pool.clock.run(30_000);
       for (const path of paths) path.state = 'well';
       await pool.clock.run(30_000);
+    },
+  },
+  'hosts restart while a majority meets a lost host again, which reaches the array first': {
+    ...resetsOne,
+    applies: ({ hosts, haTimeout }) => hosts > 2 && haTimeout === undefined,
+    async run(pool) {
+      const victim = pool.hosts.at(-1) as SimulatedHost;
+      const restarted = pool.hosts.slice(0, (pool.hosts.length - 1) >> 1);
+      const setPaths = (hosts: readonly SimulatedHost[], state: SimulatedPath['state']): void => {
+        for (const path of hosts.flatMap((host) => [...host.paths.values()].flat())) path.state = state;
+      };
+      const end = split(pool, (host) => Number(host === victim));
+      setPaths(pool.hosts, 'silent');
+      await pool.clock.run(25_000);
+      end();
+      await pool.clock.run(10_000);
+      for (const host of restarted) host.end(5_000);
+      await pool.clock.run(5_000);
+      setPaths(restarted, 'silent');
+      await pool.clock.run(5_000);
+      setPaths([victim], 'well');
+      await pool.clock.run(10_000);
+      setPaths(pool.hosts.slice(restarted.length), 'well');
+      await pool.clock.run(90_000);
+      setPaths(restarted, 'well');
     },
   },
   'a restarted host without SRs makes a majority that loses the storage and the others': {

@@ -109,6 +109,7 @@ export const rules: Readonly<Record<string, Removal>> = {
     'false',
   ],
   'let the larger side continue': ['witness/sides.ts', 'if (rival !== undefined)', 'if (false)'],
+  'count a restarted host for both sides of a ring': ['witness/sides.ts', ', ...restarted]', ']'],
   'let the other hosts name their side': [
     'witness/sides.ts',
     'running.length > 0 && facts.now - changedAt < facts.times.late',
@@ -158,6 +159,11 @@ export const rules: Readonly<Record<string, Removal>> = {
     'monitor/luns.ts',
     'host.guarded.readUnsafe(scsiId)',
     'undefined',
+  ],
+  'try a failed note again': [
+    'monitor/referee.ts',
+    'lun.isNotedUnsafe = undefined',
+    'lun.isNotedUnsafe = isUnsafe',
   ],
   'start with a majority': [
     'witness/decide.ts',
