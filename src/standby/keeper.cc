@@ -42,8 +42,8 @@ constexpr long kSpareStarts = 3;
 constexpr long kSurplusLimit = 20'000;
 constexpr long kFirstLimit = 2'000;
 constexpr long kIdleLimit = 300'000;
-// On an overloaded host the calls of one operation are far apart. There, this many starts replace kFirstLimit.
-constexpr long kFirstStarts = 10;
+// On an overloaded host, calls are far apart and starts are slow. There, a process stays for this many starts.
+constexpr long kIdleStarts = 10;
 // Time after a call until one process prepares itself.
 constexpr long kPause = 1'000;
 // Time for a process to react. A process that is stopped by a signal has much less.
@@ -241,8 +241,9 @@ class Keeper {
     const bool last = std::count_if(processes_.begin(), processes_.end(),
                                     [](const Process& each) { return each.state == State::kIdle; }) == 1;
     const long calls = std::min(calls_, 100L);
-    const long first = std::max(kFirstLimit, kFirstStarts * start_time_);
-    const long limit = last ? std::min(kIdleLimit, first * calls * calls) : kSurplusLimit;
+    const long least = kIdleStarts * start_time_;
+    const long limit =
+        std::min(kIdleLimit, last ? std::max(kFirstLimit, least) * calls * calls : std::max(kSurplusLimit, least));
     if (Now() - since(*longest) >= limit) Forget(longest);
     return !processes_.empty();
   }

@@ -2,8 +2,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { linkTarget, listFolder } from '../proc.ts';
 
-/** Milliseconds for ending threads and the like. */
-const limit = 100;
+/** Checks for threads and the like that are still ending. By the clock, an overloaded host would replace sound processes. */
+const checks = 50;
 
 /** The state of a process before its first call. */
 export class Traces {
@@ -29,7 +29,7 @@ export class Traces {
     for (const name of Reflect.ownKeys(globalThis)) {
       if (!this.#globals.has(name)) Reflect.deleteProperty(globalThis, name);
     }
-    for (const end = performance.now() + limit; performance.now() < end; await sleep(2)) {
+    for (let check = 0; check < checks; check++, await sleep(2)) {
       if (process.getActiveResourcesInfo().length === 0 && openFiles() === this.#files) return true;
     }
     return false;
