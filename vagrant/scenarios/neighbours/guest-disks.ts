@@ -8,8 +8,8 @@ import { createVolume } from '../support/temporary-sr.ts';
 const timeout = 240_000;
 const group = 'of_a_guest';
 
-/** A guest has its own settings of LVM, and its own device for the disk. */
-const makeGroup = `wipefs --quiet --all "$1"
+/** A guest has its own settings of LVM, and its own device for the disk. The wipefs of dom0 would not look into the disk. */
+const makeGroup = `dd if=/dev/zero of="$1" bs=1M count=1 oflag=direct status=none
 dmsetup create guest --table "0 $(blockdev --getsz "$1") linear $(readlink -f "$1") 0"
 settings=$(mktemp -d); trap 'rm -r "$settings"; udevadm settle; dmsetup remove --retry guest' EXIT
 LVM_SYSTEM_DIR=$settings vgcreate --quiet --devices /dev/mapper/guest ${group} /dev/mapper/guest

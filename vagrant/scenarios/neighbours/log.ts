@@ -14,7 +14,7 @@ export async function quoteLog({ host, step }: Stage): Promise<void> {
     await dom0.sh('cp -p "$1" "$1.whole"; truncate --size=7 "$1"', [key]);
     try {
       const { stderr } = await dom0.exec(['gfs2-sr', 'cluster', 'start'], { timeout: 180_000, expect: [1] });
-      const cause = `Could only read 7 of minimum 128 bytes from ${key}`;
+      const cause = `Could only read 56 bits of minimum 1024 bits from ${key}`;
       assert(stderr.includes(cause), `the error does not quote corosync: ${stderr}`);
       assert(stderr.includes('/var/log/daemon.log'), `the error does not name the log: ${stderr}`);
       assert(!stderr.includes('journalctl'), `the error names the empty journal: ${stderr}`);
