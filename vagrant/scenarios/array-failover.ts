@@ -4,7 +4,7 @@ import type { Scenario } from './scenario.ts';
 import { completeCluster, formCluster, startCluster, stopCluster } from './support/cluster.ts';
 import { becomesHealthy } from './support/health.ts';
 import type { Host } from './support/host.ts';
-import { type Fault, loseHost, powerCut } from './support/lose-host.ts';
+import { type Fault, loseHost, powerCut, switchOff } from './support/lose-host.ts';
 import { attachSr, type Sr } from './support/sr.ts';
 import { temporarySr } from './support/temporary-sr.ts';
 import { startWork, stopWork, type Working } from './support/work.ts';
@@ -46,7 +46,8 @@ export const arrayFailover: Scenario = {
     await array.prepare();
     const [lost, others] = [hosts.at(-1) as Host, hosts.slice(0, -1)];
     await step(`the other controller takes over while ${lost.name} has no power`, async () => {
-      await lost.machine.powerCut();
+      // After the array has forgotten its hosts, a fence takes longer than calls wait.
+      await switchOff(lost, others[0] as Host);
       return await writeMeanwhile(others, sr, () => array.failOver());
     });
     await step(`${lost.name} comes back`, async () => {

@@ -193,6 +193,15 @@ export async function loseAll({ hosts, step }: Stage, sr: Sr): Promise<void> {
   });
 }
 
+/** Cuts the power of a host, and waits until gfs2 on another host has released its locks. */
+export async function switchOff(lost: Host, other: Host): Promise<void> {
+  const cutAt = Date.now();
+  await lost.machine.powerCut();
+  await eventually(`the recovery of ${lost.name}`, { within: 240, every: 5 }, async () =>
+    assert((await lastRecovery(other)) > cutAt),
+  );
+}
+
 /** When gfs2 on a host has last ended a recovery, as Date.now() here. */
 async function lastRecovery(host: Host): Promise<number> {
   const text = await host.sh(
