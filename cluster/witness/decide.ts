@@ -163,7 +163,7 @@ function newsOf(
     const stage = steps.find(({ loss }) => loss.host === host)?.stage ?? stageOf(own, host, life);
     return stage === undefined ? [] : [{ host, life, stage }];
   });
-  // A host whose corosync hangs can never fence, so the others must not wait for it.
+  // If corosync hangs, this host can never fence. So the others must not wait for it.
   // If this host hears other hosts, its corosync may only have begun a second wait.
   const hangs = now - (ring.silentSince ?? now) > (ring.heard.length > 0 ? 2 : 1) * times.gap + times.dead;
   return {
