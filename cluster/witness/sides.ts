@@ -5,7 +5,7 @@ import type { Loss, Witness } from './losses.ts';
 export interface Standing {
   /** The hosts that keep their locks together with this one. */
   readonly side: readonly number[];
-  /** Whether every other side goes first, because this host is alone after a freeze. */
+  /** Whether every other side goes first, because this host is alone after a silence of its own. */
   readonly yields: boolean;
   /** Why this host must not begin a fence now. */
   readonly veto: string | undefined;
@@ -19,7 +19,7 @@ export function isRingRunning({ now, ring, times }: Facts): boolean {
 }
 
 export function findStanding(facts: Facts, luns: readonly Witness[]): Standing {
-  const { configured, expectedVotes, quorum, heard, changedAt, thawedAt } = facts.ring;
+  const { configured, expectedVotes, quorum, heard, changedAt } = facts.ring;
   const losses = luns.filter(({ isFresh, isJoining }) => isFresh && !isJoining).flatMap((lun) => lun.losses);
   const running = losses.filter(({ isStill, slot }) => !isStill && slot.state === 'active');
   const stranded = new Set(losses.filter(({ isStranded }) => isStranded).map(({ host }) => host));
@@ -28,13 +28,16 @@ export function findStanding(facts: Facts, luns: readonly Witness[]): Standing {
   const side = [...quorum.present].filter(
     (id) => isInTouch(id) && !stranded.has(id) && !running.some(({ host }) => host === id),
   );
-  // It ends, because two such hosts would wait for each other.
-  const yields = side.length <= 1 && facts.now - thawedAt < 3 * facts.times.dead;
+  const yields = side.length <= 1 && facts.now - lastSilence(facts) < 3 * facts.times.dead;
   // A restarted host is on both sides of one ring. Each side learns of its restart at another time.
   const restarted = side.filter((id) => losses.some(({ host }) => host === id));
   const sideOf = ({ isPresent, slot }: Loss): readonly number[] =>
     isPresent ? [...new Set([...slot.side, ...restarted])] : slot.side;
-  const rival = running.find((loss) => !loss.isMarked && outranks(sideOf(loss), yields ? [] : side));
+  const claim = yields ? [] : side;
+  // Two hosts that both give way would wait for each other.
+  const goesFirst = (loss: Loss): boolean =>
+    sideOf(loss).length + claim.length === 0 ? loss.host < facts.self : outranks(sideOf(loss), claim);
+  const rival = running.find((loss) => !loss.isMarked && goesFirst(loss));
   const known = [...running, ...losses.filter(({ isMarked, isOutdated }) => isMarked && !isOutdated)].map(
     ({ host }) => host,
   );
@@ -57,6 +60,17 @@ export function findStanding(facts: Facts, luns: readonly Witness[]): Standing {
     return 'the missing hosts are a majority, which may have lost only the storage. If they are off, run gfs2-sr cluster unblock';
   };
   return { side, yields, veto: findVeto() };
+}
+
+/** The end of this host's last freeze, or of an outage of all its LUNs. */
+function lastSilence({ now, ring, luns, times }: Facts): number {
+  // In a larger pool, the size of a side says more. The hosts of the larger side may have had an outage too.
+  if (ring.expectedVotes > 2) return ring.thawedAt;
+  const ends = luns.map(({ outage }) => {
+    const { began = now, ended = now } = outage ?? {};
+    return ended - began >= times.late ? ended : Number.NEGATIVE_INFINITY;
+  });
+  return Math.max(ring.thawedAt, Math.min(...ends));
 }
 
 /** The larger side wins, and of two equal sides the one with the lowest number. */

@@ -4,7 +4,7 @@ import { type Case, happen, shuffled, shutDown } from './cases.ts';
 import { split } from './events.ts';
 import type { SimulatedHost } from './host.ts';
 import type { Pool } from './pool.ts';
-import type { SimulatedPath } from './storage.ts';
+import type { SimulatedLun, SimulatedPath } from './storage.ts';
 
 const resetsOne = { mayReset: () => 1 };
 
@@ -218,6 +218,38 @@ export const rareCases: Readonly<Record<string, Case>> = {
       await pool.clock.run(15_000);
       victim.thaw();
       await pool.clock.run(60_000);
+    },
+  },
+  'the lowest host gets both networks back after the others have given up on it': {
+    ...resetsOne,
+    shape: { luns: 2 },
+    applies: ({ haTimeout }) => haTimeout === undefined,
+    async run(pool) {
+      const { repairNetwork, repairStorage } = isolate(pool, pool.hosts[0]);
+      const { weather } = pool.luns[1] as SimulatedLun;
+      await pool.clock.run(10_000);
+      // One of two hosts fences only while it reaches all its LUNs.
+      weather.isSilent = true;
+      await pool.clock.run(16_000);
+      repairStorage();
+      await pool.clock.run(4_000);
+      repairNetwork();
+      weather.isSilent = false;
+      await pool.clock.run(60_000);
+    },
+  },
+  'all hosts lose both networks for longer than corosync waits, and get the storage back': {
+    mayReset: (hosts) => hosts - 1,
+    applies: ({ haTimeout }) => haTimeout === undefined,
+    async run(pool) {
+      const paths = pool.hosts.flatMap((host) => [...host.paths.values()].flat());
+      const end = split(pool, ({ id }) => id);
+      for (const path of paths) path.state = 'silent';
+      await pool.clock.run(140_000);
+      for (const path of paths) path.state = 'well';
+      await pool.clock.run(30_000);
+      if (pool.resets.length < pool.hosts.length - 1) pool.fault('the hosts still wait for each other');
+      end();
     },
   },
   'the monitor of a fenced host restarts, and its network returns before its storage': {
