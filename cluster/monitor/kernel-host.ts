@@ -11,10 +11,11 @@ import { defaultToken } from '../configuration.ts';
 import { askCorosync } from '../corosync.ts';
 import { configuredHosts, tokenOf } from '../corosync-conf.ts';
 import { askHeard, expectVotes, setConsensus, stopWaiting } from '../corosync-controls.ts';
+import { lowerCorosyncPriority } from '../corosync-priority.ts';
 import { askDlm, dlmDaemon, holdDlm, kernelLockspaces } from '../dlm.ts';
 import { outlivesGap } from '../dlm-port.ts';
 import { hasPowerFencing } from '../fencing.ts';
-import { joinGroup } from '../group/index.ts';
+import { type Group, joinGroup } from '../group/index.ts';
 import { guardedLuns } from '../guard/guarded-luns.ts';
 import { resumeIo, suspendIo } from '../guard/suspendable-device.ts';
 import { hostFiles } from '../host-files.ts';
@@ -34,7 +35,7 @@ export const kernelHost: Host = {
   hasPowerFencing: hasPowerFencing(),
   ...{ setConsensus, stopWaiting, askHeard, expectVotes, outlivesGap, holdDlm },
   guarded: guardedLuns,
-  joinGroup: () => joinGroup('gfs2-sr:monitors'),
+  joinGroup: joinMonitors,
   askCluster,
   pathsTo,
   admitPaths,
@@ -56,6 +57,15 @@ export const kernelHost: Host = {
   reload,
   configuredHosts: () => configuredHosts(readText(hostFiles.corosyncConf) ?? ''),
 };
+
+async function joinMonitors(): Promise<Group> {
+  // The join itself can make corosync spin.
+  lowerCorosyncPriority();
+  const group = await joinGroup('gfs2-sr:monitors');
+  // corosync may have started just before the join.
+  lowerCorosyncPriority();
+  return group;
+}
 
 async function adopt(record: MembersRecord): Promise<void> {
   const { setUpCluster, tryOpenPorts } = await import('../control.ts');

@@ -102,7 +102,7 @@ async function raisePriority(): Promise<void> {
   }
   spareFromOomKiller(process.pid);
   // All threads need the priority, because a late check is useless on a busy host.
-  const errors = listFolder('/proc/self/task').map((thread) => posix().runInRealTime(Number(thread)));
+  const errors = listFolder('/proc/self/task').map((thread) => posix().setRealTime(Number(thread), true));
   const error = errors.find((errno) => errno !== 0);
   if (error !== undefined) {
     const why = getSystemErrorMessage(-error);

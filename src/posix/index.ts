@@ -50,8 +50,8 @@ interface Posix {
   isClockSynchronised(): boolean;
   /** Sets a watchdog's timeout if it is outside of a range of seconds. Returns the timeout, or minus the errno. */
   giveWatchdogTime(fd: number, least: number, most: number): number;
-  /** Gives a thread the lowest real-time priority (SCHED_RR). Answers 0 or the errno. */
-  runInRealTime(thread: number): number;
+  /** Gives a thread the lowest real-time priority (SCHED_RR), or the ordinary scheduler. Answers 0 or the errno. */
+  setRealTime(thread: number, isOn: boolean): number;
   /** Replaces the flags of a mount (MS_* of mount(2)). Answers 0 or the errno. */
   remount(path: string, flags: number): number;
   /** Zeroed memory that is aligned to a page, as direct I/O requires. */

@@ -15,7 +15,7 @@
 //   remount(path, flags) -> 0, or the errno
 //   isClockSynchronised() -> a boolean
 //   giveWatchdogTime(fd, least, most) -> the watchdog's timeout, or minus the errno
-//   runInRealTime(thread) -> 0, or the errno
+//   setRealTime(thread, isOn) -> 0, or the errno
 //
 // sockets.h and standby.h have more functions.
 #include <errno.h>
@@ -181,15 +181,17 @@ napi_value GiveWatchdogTime(napi_env env, napi_callback_info info) {
   return Integer(env, ioctl(fd, WDIOC_SETTIMEOUT, &wanted) == 0 ? wanted : now);
 }
 
-napi_value RunInRealTime(napi_env env, napi_callback_info info) {
-  napi_value argv[1];
+napi_value SetRealTime(napi_env env, napi_callback_info info) {
+  napi_value argv[2];
   int32_t thread = 0;
-  if (!Arguments(env, info, argv) || napi_get_value_int32(env, argv[0], &thread) != napi_ok) {
-    return TypeError(env, "runInRealTime(thread) takes an integer");
+  bool is_on = false;
+  if (!Arguments(env, info, argv) || napi_get_value_int32(env, argv[0], &thread) != napi_ok ||
+      napi_get_value_bool(env, argv[1], &is_on) != napi_ok) {
+    return TypeError(env, "setRealTime(thread, isOn) takes an integer and a boolean");
   }
   sched_param lowest{};
-  lowest.sched_priority = 1;
-  return Integer(env, sched_setscheduler(thread, SCHED_RR, &lowest) == 0 ? 0 : errno);
+  lowest.sched_priority = is_on ? 1 : 0;
+  return Integer(env, sched_setscheduler(thread, is_on ? SCHED_RR : SCHED_OTHER, &lowest) == 0 ? 0 : errno);
 }
 
 napi_value Remount(napi_env env, napi_callback_info info) {
@@ -294,7 +296,7 @@ NAPI_MODULE_INIT() {
                  Export(env, exports, "isClockSynchronised", IsClockSynchronised) &&
                  Export(env, exports, "giveWatchdogTime", GiveWatchdogTime) &&
                  Export(env, exports, "remount", Remount) &&
-                 Export(env, exports, "runInRealTime", RunInRealTime) &&
+                 Export(env, exports, "setRealTime", SetRealTime) &&
                  Export(env, exports, "setDeadline", SetDeadline) &&
                  Export(env, exports, "endDeadline", EndDeadline) &&
                  Export(env, exports, "allowDeadline", AllowDeadline) && Export(env, exports, "exit", Exit) &&
