@@ -19,6 +19,7 @@ export interface BeatOutcome {
 export class WatchedLun {
   readonly scsiId: string;
   readonly key: Key;
+  readonly isInherited: boolean;
   readonly reader = new LunReader();
   readonly registration: LunRegistration;
   readonly heartbeat: Heartbeat;
@@ -51,6 +52,7 @@ export class WatchedLun {
     this.scsiId = scsiId;
     this.key = key;
     this.isJoining = isJoining;
+    this.isInherited = !isJoining;
     this.registration = new LunRegistration(key);
     this.heartbeat = new Heartbeat(key);
   }
@@ -65,13 +67,14 @@ export class WatchedLun {
 
   get facts(): LunFacts {
     const { scsiId, view, own, durable, isJoining, isPersistent, isReplaced, outage } = this;
-    const { safeAt, provenAt, unprovenSince, wasMissing, isNoted } = this;
+    const { safeAt, provenAt, unprovenSince, wasMissing, isNoted, isInherited } = this;
     return {
       scsiId,
       view,
       own,
       durable,
       isJoining,
+      isInherited,
       isPersistent,
       isReplaced,
       outage,

@@ -64,6 +64,8 @@ export interface LunFacts {
   readonly durable: Slot | undefined;
   /** Whether the SR is not mounted yet. */
   readonly isJoining: boolean;
+  /** Whether the SR was mounted before this monitor started. */
+  readonly isInherited: boolean;
   /** Whether the array keeps registrations through a power loss (APTPL). */
   readonly isPersistent: boolean;
   /** Whether a path has led to another LUN. */

@@ -85,3 +85,12 @@ export function isStill(
   const graceEnd = hasGrace ? ended + Math.min(ended - began, 2 * times.dead) : changedAt;
   return view.began - Math.max(changedAt, graceEnd) >= times.dead;
 }
+
+/** A new monitor learns of an earlier split only from current slots of the other hosts. */
+export function mayHaveMissedSplit(facts: Facts, luns: readonly Witness[]): boolean {
+  const isRead = (lun: Witness): boolean => {
+    const { view, users } = lun;
+    return view !== undefined && users.every((user) => user.hasChanged || isStill(facts, lun, view, user));
+  };
+  return luns.every((lun) => lun.isJoining || (lun.isInherited && !isRead(lun)));
+}

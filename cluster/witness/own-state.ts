@@ -1,6 +1,6 @@
 /** Decides whether this host may still use a LUN. */
 import type { Facts, LunDecision } from './facts.ts';
-import type { Loss, Witness } from './losses.ts';
+import { type Loss, mayHaveMissedSplit, type Witness } from './losses.ts';
 import { isMark, stageOf } from './slot.ts';
 import type { View } from './view.ts';
 
@@ -81,12 +81,15 @@ export function whySuspend({ now, times, ring, self }: Facts, lun: Witness): str
  * A dlm_controld that has never lost its quorum stops the corosync of each host that it has lost and meets again. A host that waits for
  * a gap keeps its quorum. So it would stop a majority that has continued without it. Of two hosts, dlm stops only a fenced one.
  */
-export function holdsDlm({ now, times, ring, hasPowerFencing }: Facts, luns: readonly Witness[]): boolean {
+export function holdsDlm(facts: Facts, luns: readonly Witness[]): boolean {
+  const { now, times, ring, hasPowerFencing } = facts;
   const mounted = luns.filter(({ isJoining }) => !isJoining);
   if (hasPowerFencing || ring.configured.length <= 2 || mounted.length === 0) return false;
+  const isNew = now - ring.startedAt < 2 * times.gap;
   // A new monitor cannot join a corosync that waits, at most twice. If corosync has died instead, dlm_controld must notice that.
-  if (ring.quorum.present.size === 0)
-    return ring.changedAt < ring.startedAt && now - ring.startedAt < 2 * times.gap;
+  if (ring.quorum.present.size === 0) return ring.changedAt < ring.startedAt && isNew;
+  // The time limit lets an admin detach an SR whose LUN is gone for ever.
+  if (isNew && mayHaveMissedSplit(facts, luns)) return true;
   const isLate = ({ safeAt }: Witness): boolean => now - safeAt >= times.late;
   // Hosts without slots are fenced only when dlm asks for it.
   const isWitnessed = !mounted.some(({ isMixed }) => isMixed);

@@ -1,6 +1,6 @@
 /** Picks the side that continues after a split. Safety does not depend on this choice: two sides that both win cost more resets. */
 import type { Facts } from './facts.ts';
-import type { Loss, Witness } from './losses.ts';
+import { type Loss, mayHaveMissedSplit, type Witness } from './losses.ts';
 
 export interface Standing {
   /** The hosts that keep their locks together with this one. */
@@ -49,6 +49,7 @@ export function findStanding(facts: Facts, luns: readonly Witness[]): Standing {
     if (!isRingRunning(facts)) return 'corosync does not answer';
     if (rival !== undefined)
       return `${facts.nameOf(rival.host)} runs, and its side of the cluster may continue`;
+    if (mayHaveMissedSplit(facts, luns)) return 'this monitor has not read the heartbeats of all hosts yet';
     if (stranded.size > side.length) return 'the larger side of the cluster has lost only the storage';
     if (isMajority) return undefined;
     // Their slots may be from before the new ring, or from monitors that have started during the gap.

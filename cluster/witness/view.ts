@@ -19,6 +19,8 @@ export interface Sighting {
   readonly since: number;
   /** When its last heartbeat was first seen. */
   readonly changedAt: number;
+  /** Whether this monitor has seen it appear or change. Otherwise it can be of any age. */
+  readonly hasChanged: boolean;
 }
 
 export interface View extends Reading {
@@ -42,7 +44,9 @@ export function observe(before: View | undefined, reading: Reading, own: Key): V
     if (known !== undefined && (slot.life - known.slot.life || slot.beat - known.slot.beat) <= 0)
       return [known];
     const isSame = known?.slot.life === slot.life && known.slot.state === slot.state;
-    return [{ host, slot, since: isSame ? known.since : ended, changedAt: ended }];
+    return [
+      { host, slot, since: isSame ? known.since : ended, changedAt: ended, hasChanged: before !== undefined },
+    ];
   });
   const hosts = found.others.map((key) => hostBeside(own, key));
   // The number 0 is that of a host that leaves the LUN.

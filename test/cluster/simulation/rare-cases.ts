@@ -266,6 +266,29 @@ export const rareCases: Readonly<Record<string, Case>> = {
       repairStorage();
     },
   },
+  'a lost host returns with a new monitor while the array is away, and reaches it first': {
+    ...resetsOne,
+    applies: ({ hosts, haTimeout }) => hosts > 2 && haTimeout === undefined,
+    async run(pool) {
+      const victim = pool.hosts.at(-1) as SimulatedHost;
+      const paths = pool.hosts.flatMap((host) => [...host.paths.values()].flat());
+      const { repairNetwork, repairStorage } = isolate(pool, victim);
+      await pool.clock.run(10_000);
+      for (const path of paths) path.state = 'silent';
+      await pool.clock.run(30_000);
+      repairNetwork();
+      await pool.clock.run(20_000);
+      victim.startMonitor();
+      await pool.clock.run(40_000);
+      repairStorage();
+      // The first host that returns is the only one whose slot tells of the split.
+      for (const hosts of [pool.hosts.slice(0, 1), pool.hosts]) {
+        await pool.clock.run(8_000);
+        for (const path of hosts.flatMap((host) => [...host.paths.values()].flat())) path.state = 'well';
+      }
+      await pool.clock.run(30_000);
+    },
+  },
   'a majority without storage meets a host again that it had lost': {
     ...resetsOne,
     applies: ({ hosts, haTimeout }) => hosts > 2 && haTimeout === undefined,

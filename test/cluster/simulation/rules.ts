@@ -141,6 +141,21 @@ export const rules: Readonly<Record<string, Removal>> = {
     'ring.changedAt < ring.startedAt',
     'false',
   ],
+  'hold dlm_controld until a new monitor has read a LUN': [
+    'witness/own-state.ts',
+    'isNew && may',
+    'false && may',
+  ],
+  'let a new monitor trust only slots that have changed': [
+    'witness/losses.ts',
+    'user.hasChanged ||',
+    'true ||',
+  ],
+  'let a new monitor read all hosts before it fences': [
+    'witness/sides.ts',
+    'mayHaveMissedSplit(facts, luns)',
+    'false',
+  ],
   'count a restarted host again although its old slot is marked': ['witness/sides.ts', ' && !isOutdated', ''],
   'renew no lease by hosts that have booted since a split': [
     'witness/quorum-view.ts',
