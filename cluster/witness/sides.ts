@@ -19,7 +19,7 @@ export function isRingRunning({ now, ring, times }: Facts): boolean {
 }
 
 export function findStanding(facts: Facts, luns: readonly Witness[]): Standing {
-  const { configured, expectedVotes, quorum, heard, changedAt } = facts.ring;
+  const { configured, expectedVotes, quorum, heard, changedAt, mounted } = facts.ring;
   const losses = luns.filter(({ isFresh, isJoining }) => isFresh && !isJoining).flatMap((lun) => lun.losses);
   const running = losses.filter(({ isStill, slot }) => !isStill && slot.state === 'active');
   const stranded = new Set(losses.filter(({ isStranded }) => isStranded).map(({ host }) => host));
@@ -30,7 +30,9 @@ export function findStanding(facts: Facts, luns: readonly Witness[]): Standing {
   );
   const yields = side.length <= 1 && facts.now - lastSilence(facts) < 3 * facts.times.dead;
   // A restarted host is on both sides of one ring. Each side learns of its restart at another time.
-  const restarted = side.filter((id) => losses.some(({ host }) => host === id));
+  const restarted = side.filter(
+    (id) => mounted.get(id)?.length === 0 || losses.some(({ host }) => host === id),
+  );
   const sideOf = ({ isPresent, slot }: Loss): readonly number[] =>
     isPresent ? [...new Set([...slot.side, ...restarted])] : slot.side;
   const claim = yields ? [] : side;

@@ -89,6 +89,36 @@ function bootBesideLostHost(afterBoot: (victim: SimulatedHost) => void): Case {
   };
 }
 
+/** @param meanwhile gets the lost host, before it reaches the array again. */
+function restartInMerge(meanwhile: (victim: SimulatedHost) => void): Case {
+  return {
+    ...resetsOne,
+    applies: ({ hosts, haTimeout }) => hosts > 2 && haTimeout === undefined,
+    async run(pool) {
+      const victim = pool.hosts.at(-1) as SimulatedHost;
+      const restarted = pool.hosts.slice(0, (pool.hosts.length - 1) >> 1);
+      const setPaths = (hosts: readonly SimulatedHost[], state: SimulatedPath['state']): void => {
+        for (const path of hosts.flatMap((host) => [...host.paths.values()].flat())) path.state = state;
+      };
+      const end = split(pool, (host) => Number(host === victim));
+      setPaths(pool.hosts, 'silent');
+      await pool.clock.run(25_000);
+      end();
+      await pool.clock.run(10_000);
+      for (const host of restarted) host.end(5_000);
+      await pool.clock.run(5_000);
+      setPaths(restarted, 'silent');
+      meanwhile(victim);
+      await pool.clock.run(5_000);
+      setPaths([victim], 'well');
+      await pool.clock.run(10_000);
+      setPaths(pool.hosts.slice(restarted.length), 'well');
+      await pool.clock.run(90_000);
+      setPaths(restarted, 'well');
+    },
+  };
+}
+
 export const rareCases: Readonly<Record<string, Case>> = {
   'a fenced host gets the network back before the storage': {
     ...resetsOne,
@@ -270,7 +300,7 @@ export const rareCases: Readonly<Record<string, Case>> = {
     ...resetsOne,
     applies: ({ hosts, haTimeout }) => hosts > 2 && haTimeout === undefined,
     async run(pool) {
-      const victim = pool.hosts.at(-1) as SimulatedHost;
+      const [victim] = pool.hosts as [SimulatedHost];
       const paths = pool.hosts.flatMap((host) => [...host.paths.values()].flat());
       const { repairNetwork, repairStorage } = isolate(pool, victim);
       await pool.clock.run(10_000);
@@ -282,7 +312,7 @@ export const rareCases: Readonly<Record<string, Case>> = {
       await pool.clock.run(40_000);
       repairStorage();
       // The first host that returns is the only one whose slot tells of the split.
-      for (const hosts of [pool.hosts.slice(0, 1), pool.hosts]) {
+      for (const hosts of [pool.hosts.slice(-1), pool.hosts]) {
         await pool.clock.run(8_000);
         for (const path of hosts.flatMap((host) => [...host.paths.values()].flat())) path.state = 'well';
       }
@@ -304,31 +334,12 @@ export const rareCases: Readonly<Record<string, Case>> = {
       await pool.clock.run(30_000);
     },
   },
-  'hosts restart while a majority meets a lost host again, which reaches the array first': {
-    ...resetsOne,
-    applies: ({ hosts, haTimeout }) => hosts > 2 && haTimeout === undefined,
-    async run(pool) {
-      const victim = pool.hosts.at(-1) as SimulatedHost;
-      const restarted = pool.hosts.slice(0, (pool.hosts.length - 1) >> 1);
-      const setPaths = (hosts: readonly SimulatedHost[], state: SimulatedPath['state']): void => {
-        for (const path of hosts.flatMap((host) => [...host.paths.values()].flat())) path.state = state;
-      };
-      const end = split(pool, (host) => Number(host === victim));
-      setPaths(pool.hosts, 'silent');
-      await pool.clock.run(25_000);
-      end();
-      await pool.clock.run(10_000);
-      for (const host of restarted) host.end(5_000);
-      await pool.clock.run(5_000);
-      setPaths(restarted, 'silent');
-      await pool.clock.run(5_000);
-      setPaths([victim], 'well');
-      await pool.clock.run(10_000);
-      setPaths(pool.hosts.slice(restarted.length), 'well');
-      await pool.clock.run(90_000);
-      setPaths(restarted, 'well');
-    },
-  },
+  'hosts restart while a majority meets a lost host again, which reaches the array first': restartInMerge(
+    () => {},
+  ),
+  'hosts restart while a majority meets a lost host again, which has a new monitor': restartInMerge(
+    (victim) => victim.startMonitor(),
+  ),
   'a restarted host without SRs makes a majority that loses the storage and the others': {
     mayReset: (hosts) => (hosts - 1) >> 1,
     applies: ({ hosts, haTimeout }) => hosts > 2 && haTimeout !== undefined,

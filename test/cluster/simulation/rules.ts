@@ -110,6 +110,7 @@ export const rules: Readonly<Record<string, Removal>> = {
   ],
   'let the larger side continue': ['witness/sides.ts', 'if (rival !== undefined)', 'if (false)'],
   'count a restarted host for both sides of a ring': ['witness/sides.ts', ', ...restarted]', ']'],
+  'know a restarted host by its lack of SRs': ['witness/sides.ts', 'mounted.get(id)?.length === 0', 'false'],
   'let the other hosts name their side': [
     'witness/sides.ts',
     'running.length > 0 && facts.now - changedAt < facts.times.late',
