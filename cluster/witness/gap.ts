@@ -47,6 +47,7 @@ function leadsSurvivors(facts: Facts, fresh: readonly Witness[]): boolean {
       heard.length < present.size &&
       heard.length * 2 > ring.expectedVotes &&
       now - ring.heardSince >= times.late &&
+      !hasJustBeaten(facts, heard) &&
       self === Math.min(...heard)
     );
   }
@@ -64,5 +65,14 @@ function leadsSurvivors(facts: Facts, fresh: readonly Witness[]): boolean {
   const silent = [...present].filter((host) => !alive.includes(host) && !ring.heard.includes(host));
   return (
     isWhole && silent.length > 0 && silent.length * 2 <= ring.expectedVotes && self === Math.min(...alive)
+  );
+}
+
+/** Whether a host that is not heard wrote a heartbeat a short time ago. A short outage of the array must not cost that host. */
+function hasJustBeaten({ now, times, luns, leases }: Facts, heard: readonly number[]): boolean {
+  // The majority renews its leases only after the wait.
+  const timeout = Math.min(times.dead, ...[...leases.values()].map((lease) => lease - times.late));
+  return luns.some(({ view }) =>
+    view?.peers.some(({ host, changedAt }) => !heard.includes(host) && now - changedAt < timeout),
   );
 }

@@ -319,6 +319,19 @@ export const rareCases: Readonly<Record<string, Case>> = {
       await pool.clock.run(30_000);
     },
   },
+  'the array is away for a moment while one host has lost the network': {
+    applies: ({ hosts }) => hosts > 2,
+    async run(pool) {
+      const [victim] = shuffled(pool);
+      const end = split(pool, (host) => Number(host === victim));
+      await pool.clock.run(40_000);
+      for (const { weather } of pool.luns) weather.isSilent = true;
+      await pool.clock.run(15_000);
+      for (const { weather } of pool.luns) weather.isSilent = false;
+      await pool.clock.run(30_000);
+      end();
+    },
+  },
   'a majority without storage meets a host again that it had lost': {
     ...resetsOne,
     applies: ({ hosts, haTimeout }) => hosts > 2 && haTimeout === undefined,

@@ -82,6 +82,11 @@ export const rules: Readonly<Record<string, Removal>> = {
     'isDue && leadsSurvivors(facts, fresh)',
     'isDue',
   ],
+  'keep waiting during a short outage of the array': [
+    'witness/gap.ts',
+    '!hasJustBeaten(facts, heard)',
+    'true',
+  ],
   'hold dlm_controld during a gap': [
     'witness/decide.ts',
     'holdsDlm: holdsDlm(facts, luns)',
