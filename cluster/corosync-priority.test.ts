@@ -4,7 +4,7 @@ import { mkdtempSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { lowerCorosyncPriority } from './corosync-priority.ts';
+import { setCorosyncPriorities } from './corosync-priority.ts';
 
 /** Starts a fake corosync with several threads in real time. Answers the priorities of its threads after the change. */
 async function lowerFake(name: string): Promise<ReadonlySet<string>> {
@@ -14,7 +14,7 @@ async function lowerFake(name: string): Promise<ReadonlySet<string>> {
   await Promise.race([once(fake.stdout, 'data'), once(fake, 'exit')]);
   const pidFile = join(mkdtempSync(join(tmpdir(), 'priority-')), 'corosync.pid');
   writeFileSync(pidFile, `${fake.pid}\n`);
-  lowerCorosyncPriority(pidFile);
+  setCorosyncPriorities(pidFile);
   const priorities = readdirSync(`/proc/${fake.pid}/task`).map((thread) => {
     // proc(5): the nice value is the 19th field, and the policy the 41st.
     const fields = readFileSync(`/proc/${fake.pid}/task/${thread}/stat`, 'utf8').split(' ');

@@ -1,31 +1,33 @@
-/**
- * Takes the real-time priority from corosync. It spins if a request arrives while its hosts synchronize, until they have finished
- * (libqb, qb_ipcs_dispatch_connection_request). In real time, that stops all other work of its processor: the heartbeats, and the
- * kernel's network threads that corosync itself waits for.
- *
- * `sched_rr: no` in corosync.conf would take effect only after a reboot of each host.
- */
+/** Sets corosync's priorities while it runs. Its unit or corosync.conf would change them only at the next boot of each host. */
 import { constants, setPriority } from 'node:os';
 import { getSystemErrorMessage } from 'node:util';
 import { posix } from '../src/posix/index.ts';
 import { log } from '../src/posix/log.ts';
-import { listFolder, programName, readText } from '../src/proc.ts';
+import { listFolder, programName, readText, spareFromOomKiller } from '../src/proc.ts';
 
 /** The same as the monitor's and dlm_controld's, so a busy host does not delay the token. */
 const nice = -10;
 
 /** Does nothing if corosync does not run. */
-export function lowerCorosyncPriority(pidFile = '/run/corosync.pid'): void {
+export function setCorosyncPriorities(pidFile = '/run/corosync.pid'): void {
   const pid = Number(readText(pidFile));
   if (programName(pid) !== 'corosync') return;
-  const errors = listFolder(`/proc/${pid}/task`).map((thread) => lower(Number(thread)));
+  // It is among the largest processes of dom0, and its death resets the host.
+  spareFromOomKiller(pid, 'never');
+  const errors = listFolder(`/proc/${pid}/task`).map((thread) => leaveRealTime(Number(thread)));
   const error = errors.find((errno) => errno !== 0 && errno !== constants.errno.ESRCH);
   if (error !== undefined)
     log('warning', `corosync keeps its real-time priority: ${getSystemErrorMessage(-error)}`);
 }
 
-/** Answers 0 or the errno. */
-function lower(thread: number): number {
+/**
+ * corosync spins if a request arrives while its hosts synchronize, until they have finished (libqb,
+ * qb_ipcs_dispatch_connection_request). In real time, that stops all other work of its processor: the heartbeats, and the kernel's
+ * network threads that corosync itself waits for.
+ *
+ * @returns 0 or the errno.
+ */
+function leaveRealTime(thread: number): number {
   try {
     setPriority(thread, nice);
   } catch (error) {

@@ -88,9 +88,9 @@ export function processAge(pid: number): number {
   return Number(up) * 1000 - Number(started) * 10;
 }
 
-/** Makes the kernel kill almost every other process first when memory runs out. Some containers do not allow that. */
-export function spareFromOomKiller(pid: number): void {
+/** Makes the kernel kill a process late or never when memory runs out. Some containers do not allow that. */
+export function spareFromOomKiller(pid: number, when: 'late' | 'never' = 'late'): void {
   try {
-    writeFileSync(`/proc/${pid}/oom_score_adj`, '-900');
+    writeFileSync(`/proc/${pid}/oom_score_adj`, when === 'late' ? '-900' : '-1000');
   } catch {}
 }

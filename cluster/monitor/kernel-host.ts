@@ -11,7 +11,7 @@ import { defaultToken } from '../configuration.ts';
 import { askCorosync } from '../corosync.ts';
 import { configuredHosts, tokenOf } from '../corosync-conf.ts';
 import { askHeard, expectVotes, setConsensus, stopWaiting } from '../corosync-controls.ts';
-import { lowerCorosyncPriority } from '../corosync-priority.ts';
+import { setCorosyncPriorities } from '../corosync-priority.ts';
 import { askDlm, dlmDaemon, holdDlm, kernelLockspaces } from '../dlm.ts';
 import { outlivesGap } from '../dlm-port.ts';
 import { hasPowerFencing } from '../fencing.ts';
@@ -60,10 +60,10 @@ export const kernelHost: Host = {
 
 async function joinMonitors(): Promise<Group> {
   // The join itself can make corosync spin.
-  lowerCorosyncPriority();
+  setCorosyncPriorities();
   const group = await joinGroup('gfs2-sr:monitors');
   // corosync may have started just before the join.
-  lowerCorosyncPriority();
+  setCorosyncPriorities();
   return group;
 }
 

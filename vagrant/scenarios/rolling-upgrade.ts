@@ -3,7 +3,7 @@ import { copyPackage, installPackage } from '../lab/hosts.ts';
 import { buildRelease } from '../lab/release.ts';
 import type { Scenario } from './scenario.ts';
 import { startBusyPool } from './support/busy-pool.ts';
-import { stopCluster } from './support/cluster.ts';
+import { checkCorosyncPriorities, stopCluster } from './support/cluster.ts';
 import { becomesHealthy } from './support/health.ts';
 import type { Host } from './support/host.ts';
 import { loseHost, powerCut } from './support/lose-host.ts';
@@ -78,6 +78,7 @@ async function upgradeBelow({ host, writer }: Working): Promise<string> {
   const [before, flushes] = [await versionOf(host), writer.acknowledgements.length];
   await installPackage(host.machine);
   await writer.more(20, 120);
+  await checkCorosyncPriorities(host);
   const after = await versionOf(host);
   assert.notEqual(after, before);
   return `${after}; its disk paused for ${longestGap(writer, flushes).toFixed(1)} s`;

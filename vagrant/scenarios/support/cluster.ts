@@ -1,4 +1,5 @@
 /** The cluster of the hosts, through the program that an admin would use. */
+import { strict as assert } from 'node:assert';
 import { randomBytes } from 'node:crypto';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { place } from '../../lab/place.ts';
@@ -90,6 +91,15 @@ export async function completeCluster(hosts: readonly Host[], within = 60): Prom
     const late = hosts[complete.indexOf(false)];
     if (late !== undefined) throw new Error(`${late.name} does not see all as members`);
   });
+}
+
+/** Fails if corosync could starve other programs, or if the kernel could kill it for memory. */
+export async function checkCorosyncPriorities(host: Host): Promise<void> {
+  // proc(5): the nice value is the 19th field, and the policy the 41st.
+  const script = `cd /proc/$(cat /run/corosync.pid) && echo $(cat oom_score_adj) $(cut -d' ' -f19,41 task/*/stat | sort -u)`;
+  await eventually("corosync's priorities", { within: 60 }, async () =>
+    assert.equal((await host.sh(script)).trim(), '-1000 -10 0'),
+  );
 }
 
 /** What the command says on a host; empty where there is no cluster. */
