@@ -72,7 +72,9 @@ export class Monitor {
       lastReading: (scsiId) => this.luns.lastReading(scsiId),
       isManagedWithoutSelf: async () =>
         !(await this.#hasManagement()) &&
-        (await contact.inTouch().peers.findManaged()).length * 2 > contact.quorum.present.size,
+        (await contact.inTouch().peers.findManaged()).length * 2 > contact.quorum.present.size &&
+        // The answers may have waited for the end of a gap.
+        !(await this.#hasManagement()),
     });
     const ha = this.#ha;
     this.luns.referee.leases = () => ha.leases;

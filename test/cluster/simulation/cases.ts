@@ -64,6 +64,16 @@ async function cutPower(pool: Pool): Promise<void> {
 
 export const cases: Readonly<Record<string, Case>> = {
   'the cluster switch restarts': gaps('all hosts lose the network', () => [15, 30, 100]),
+  'the only network comes and goes for minutes': {
+    async run(pool) {
+      for (let round = 0; round < 10; round++) {
+        const end = split(pool, ({ id }) => id);
+        await pool.clock.run(25_000);
+        end();
+        await pool.clock.run(10_000);
+      }
+    },
+  },
   'one host loses the cluster network': gaps('a host loses the network', () => [15, 30, 100]),
   'the switch of both networks restarts': gaps('the switch of both networks restarts', ({ haTimeout }) =>
     haTimeout === undefined ? [15, 30, 100] : [15, haTimeout / 1000 - 5],

@@ -220,6 +220,11 @@ export const rules: Readonly<Record<string, Removal>> = {
     '.length * 2 > contact.quorum.present.size',
     '.length >= 0',
   ],
+  'keep the role if the management network has returned meanwhile': [
+    'monitor/monitor.ts',
+    '!(await this.#hasManagement()),',
+    'true,',
+  ],
   'keep the role while the ports of a switch return': [
     'ha/xapi-health.ts',
     'isolations + 1',
