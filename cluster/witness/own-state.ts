@@ -88,7 +88,7 @@ export function holdsDlm(facts: Facts, luns: readonly Witness[]): boolean {
   const isNew = now - ring.startedAt < 2 * times.gap;
   // A new monitor cannot join a corosync that waits, at most twice. If corosync has died instead, dlm_controld must notice that.
   if (ring.quorum.present.size === 0) return ring.changedAt < ring.startedAt && isNew;
-  // The time limit lets an admin detach an SR whose LUN is gone for ever.
+  // The hold has a time limit, because the detach of a lost LUN needs dlm_controld.
   if (isNew && mayHaveMissedSplit(facts, luns)) return true;
   const isLate = ({ safeAt }: Witness): boolean => now - safeAt >= times.late;
   // Hosts without slots are fenced only when dlm asks for it.

@@ -311,7 +311,7 @@ export const rareCases: Readonly<Record<string, Case>> = {
       victim.startMonitor();
       await pool.clock.run(40_000);
       repairStorage();
-      // The first host that returns is the only one whose slot tells of the split.
+      // One host returns early. So only one slot tells of the split at first.
       for (const hosts of [pool.hosts.slice(-1), pool.hosts]) {
         await pool.clock.run(8_000);
         for (const path of hosts.flatMap((host) => [...host.paths.values()].flat())) path.state = 'well';
