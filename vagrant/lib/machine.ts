@@ -67,6 +67,11 @@ export class Machine {
     await this.waitForSsh(timeout);
   }
 
+  /** Like `start`, but leaves a machine that has power as it is. */
+  async startIfOff(): Promise<void> {
+    if (!(await this.hasPower())) await this.start();
+  }
+
   /**
    * Changes the libvirt definition of a machine that is off. The next start uses it.
    *

@@ -47,7 +47,7 @@ export const adopt: Scenario = {
     });
     await step(`${owner.name} loses its power, and ${heir.name} takes the SR`, async () => {
       await owner.machine.powerCut();
-      afterwards(() => owner.machine.start());
+      afterwards(() => owner.machine.startIfOff());
       const { remove } = await putFaultPoints(heir);
       afterwards(remove);
       const points = await adoptFaultPoints();

@@ -177,7 +177,7 @@ async function loseTheHost(stage: Stage, sr: Sr, { volume, writer }: Written): P
   const [lost, other] = [host(1), host(2)];
   const { machine } = lost;
   afterwards(async () => {
-    if (!(await machine.hasPower())) await machine.start();
+    await machine.startIfOff();
   });
   await step(`${lost.name} loses its power in the midst of a snapshot`, async () => {
     await callDies(lost, 'Volume.snapshot', { sr: sr.uuid, key: volume.key }, 'live-snapshot.rows');

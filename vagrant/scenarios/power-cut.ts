@@ -92,7 +92,7 @@ async function cutPower(stage: Stage, sr: Sr, { host: victim, volume }: Working)
   const { hosts, host, step, afterwards } = stage;
   const survivors = hosts.filter((each) => each !== victim);
   afterwards(async () => {
-    if (!(await victim.machine.hasPower())) await victim.machine.start();
+    await victim.machine.startIfOff();
   });
   afterwards(() => repairFencing(survivors));
   await breakFencing(survivors);

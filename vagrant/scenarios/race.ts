@@ -107,7 +107,7 @@ async function loseHolder(
     const before = fenceEvents().length;
     afterwards(async () => {
       await end(victim);
-      if (!(await victim.machine.hasPower())) await victim.machine.start();
+      await victim.machine.startIfOff();
     });
     await begin(victim);
     const cut = Date.now();

@@ -113,6 +113,8 @@ async function runOne(scenario: Scenario, { vagrant, hosts: names, print }: RunO
   } catch (error) {
     // The clean-up can take minutes.
     print(`  cleans up after: ${error instanceof Error ? error.message : String(error)}`);
+    // Each call to a host without power would wait for its whole time limit.
+    await Promise.allSettled(hosts.map(({ machine }) => machine.startIfOff()));
     throw error;
   } finally {
     for (const work of later) {

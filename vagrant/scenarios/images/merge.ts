@@ -20,7 +20,7 @@ export async function mergeThroughPowerCut(stage: Stage, sr: Sr): Promise<void> 
   const [merging, other] = [host(2), host(1)];
   const machine = vagrant.machine(merging.name);
   afterwards(async () => {
-    if (!(await machine.hasPower())) await machine.start();
+    await machine.startIfOff();
   });
   const { key } = await createVolume(merging, sr, 'merged', 64);
   const current = () => other.call('Volume.stat', { sr: sr.uuid, key });
