@@ -31,6 +31,18 @@ it.each([
   expect(() => makeHostFolder(folder)).toThrow(/is not safe to use/);
 });
 
+it('only a caller that shares a folder with its group accepts that group, and none of a parent', () => {
+  const folder = mkdtempSync(join(shared, 'of-a-group-'));
+  chownSync(folder, 0, user);
+  chmodSync(folder, 0o775);
+  const sharing = { withGroup: true };
+  expect(findIntruder(folder)).toContain(folder);
+  expect(findIntruder(folder, sharing)).toBeUndefined();
+  expect(findIntruder(mkdtempSync(join(folder, 'below-')), sharing)).toContain(`${folder} can be written`);
+  chmodSync(folder, 0o777);
+  expect(findIntruder(folder, sharing)).toContain(folder);
+});
+
 it("a user's link leads nowhere", () => {
   const link = join(shared, 'link-of-a-user');
   symlinkSync('/etc', link);

@@ -78,7 +78,7 @@ export function removeOwnFiles(pid: number): void {
   // Every user can make folders there, and links that would make this code delete other files.
   const [statistics, metrics] = [statisticsFolder(pid), '/dev/shm/metrics'];
   if (findIntruder(statistics) === undefined) rmSync(statistics, { recursive: true, force: true });
-  for (const name of findIntruder(metrics) === undefined ? listFolder(metrics) : []) {
+  for (const name of findIntruder(metrics, { withGroup: true }) === undefined ? listFolder(metrics) : []) {
     if (name.startsWith(`tap-${pid}-`)) rmSync(join(metrics, name), { force: true });
   }
   rmSync(`/var/log/blktap/tapdisk.${pid}.log`, { force: true });

@@ -1,5 +1,6 @@
 /** The view of xcp-rrdd, which has mapped the file. */
 import {
+  chmodSync,
   chownSync,
   closeSync,
   fstatSync,
@@ -19,6 +20,9 @@ import { join } from 'node:path';
 import { afterAll, expect, it, vi } from 'vitest';
 
 const folder = mkdtempSync(join(tmpdir(), 'metrics-'));
+// As on XCP-ng, where the group is rrdmetrics.
+chownSync(folder, 0, 999);
+chmodSync(folder, 0o775);
 vi.stubEnv('GFS2_SR_METRICS_DIR', folder);
 const { keepMetricsOf, writeMetrics } = await import('./files.ts');
 afterAll(() => {
@@ -72,7 +76,7 @@ it('writes through no link that another user has made there', () => {
   try {
     expect(() => writeMetrics(sr, Buffer.from('metrics'))).toThrow(/belongs to the user 1000/);
   } finally {
-    chownSync(folder, 0, 0);
+    chownSync(folder, 0, 999);
   }
   expect(readFileSync(victim).equals(before)).toBe(true);
   for (const each of [victim, join(folder, name)]) rmSync(each, { force: true });

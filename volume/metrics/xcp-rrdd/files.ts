@@ -22,6 +22,8 @@ import { isUuid } from '../../../src/uuid.ts';
 const prefix = 'gfs2-sr-';
 /** The smallest size of a file in bytes. Many disks need more. */
 const smallest = 65_536;
+/** xapi makes the folder with the mode 0775, for its group rrdmetrics (scripts/xcp-rrdd-tmp). */
+const sharing = { withGroup: true };
 
 /**
  * Writes the metrics of an SR for xcp-rrdd, if the host has it.
@@ -31,7 +33,7 @@ const smallest = 65_536;
  */
 export function writeMetrics(uuid: string, metrics: Buffer): void {
   if (!existsSync(hostPaths.metrics)) return;
-  requireOwnFolder(hostPaths.metrics);
+  requireOwnFolder(hostPaths.metrics, sharing);
   const file = fileOf(uuid);
   if (writeInPlace(file, metrics)) return;
   // xcp-rrdd must notice the removal, because it would otherwise keep the old file mapped.
@@ -43,7 +45,7 @@ export function writeMetrics(uuid: string, metrics: Buffer): void {
 
 /** Removes the files of all SRs except some. */
 export function keepMetricsOf(uuids: readonly string[]): void {
-  if (findIntruder(hostPaths.metrics) !== undefined) return;
+  if (findIntruder(hostPaths.metrics, sharing) !== undefined) return;
   for (const name of listFolder(hostPaths.metrics)) {
     const uuid = name.startsWith(prefix) ? name.slice(prefix.length) : '';
     if (isUuid(uuid) && !uuids.includes(uuid)) rmSync(fileOf(uuid), { force: true });
