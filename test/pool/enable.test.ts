@@ -1,5 +1,16 @@
 /** `gfs2-sr pool enable` with a pool that is none; what each host writes, it writes by the real program. */
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
+import { once } from 'node:events';
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  utimesSync,
+  writeFileSync,
+} from 'node:fs';
+import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
@@ -251,9 +262,17 @@ test('pool status says why HA cannot be enabled, how to enable it, and how many 
   });
 });
 
-test('a fenced host is told of to whoever looks after the pool', async () => {
+test('xapi gets a message about a fenced host, also if it restarts just then', async () => {
   await run('enable');
-  vi.stubEnv('GFS2_SR_XAPI_SOCKET', join(folder, 'xapi'));
+  const socket = join(folder, 'restarting-xapi');
+  const restarting = createServer((connection) => {
+    restarting.close();
+    rmSync(socket, { force: true });
+    symlinkSync(join(folder, 'xapi'), socket);
+    connection.destroy();
+  });
+  await once(restarting.listen(socket), 'listening');
+  vi.stubEnv('GFS2_SR_XAPI_SOCKET', socket);
   vi.resetModules();
   const { tellFenced } = await import('../../cluster/pool/alerts.ts');
   await tellFenced(2);
