@@ -118,6 +118,9 @@ function losesHost({ name, title, onCoordinator, isSplit, cause }: Fault): Step 
     };
     const eitherWins = isSplit === true && pool.hosts.length === 2;
     await guest.check();
+    const fences = (): Promise<readonly string[]> =>
+      pool.uuids('message', { name: 'GFS2_HOST_FENCED', 'obj-uuid': victim.uuid });
+    const earlierFences = await fences();
     const start = performance.now();
     let remark = 'a host was reset';
     try {
@@ -135,6 +138,9 @@ function losesHost({ name, title, onCoordinator, isSplit, cause }: Fault): Step 
       await restore(stage, cause === undefined ? [victim] : []);
     }
     await guest.check();
+    // A host that resets itself can be back before its fence has ended.
+    if (cause === undefined)
+      assert.ok((await fences()).length > earlierFences.length, 'xapi has no message about the fence.');
     const names = (await reset()).map((host) => host.name);
     assert.ok(
       names.length === 1 && (eitherWins || names[0] === victim.name),

@@ -24,6 +24,18 @@ export const lifeCycle: readonly Step[] = [
       return `${(await guest.start(stage.pool.after(host))).found} writes`;
     },
   },
+  {
+    name: 'metrics',
+    title: 'xapi has the metrics of the SR',
+    async run(stage) {
+      const uuid = await stage.sr();
+      const size = await stage.pool.xe('sr-param-get', { uuid, 'param-name': 'physical-size' });
+      await eventually('the data source "size"', { within: within / 4, every: 5 }, async () => {
+        const value = await stage.pool.xe('sr-data-source-query', { uuid, 'data-source': 'size' });
+        assert.equal(Number(value), Number(size));
+      });
+    },
+  },
   { name: 'reboot', title: 'the guest reboots', run: async (stage) => await reboot(await stage.guest()) },
   {
     name: 'crash',
