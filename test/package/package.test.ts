@@ -1,7 +1,7 @@
 /** The package, on hosts that have nothing but a kernel and busybox. */
 
 import { execFileSync } from 'node:child_process';
-import { existsSync, globSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, globSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { formCorosyncConf } from '../../cluster/corosync-conf.ts';
@@ -170,6 +170,20 @@ it("renews the cluster's settings of systemd, and has a host without a cluster a
   unpack(root);
   expect(existsSync(due)).toBe(false);
   for (const { path, content } of unitFiles) expect(readFileSync(join(settings, path), 'utf8')).toBe(content);
+});
+
+it('leaves the folders that xapi needs for its start', long, async () => {
+  using root = makeBareRoot();
+  const folders = [
+    'etc/xapi.d/plugins',
+    'usr/libexec/xapi/cluster-stack',
+    'usr/libexec/xapi-storage-script/datapath',
+    'usr/libexec/xapi-storage-script/volume',
+  ].map((folder) => join(root.path, folder));
+  for (const folder of folders) mkdirSync(folder, { recursive: true });
+  unpack(root);
+  expect(await root.run('$R/usr/lib/gfs2-iscsi-sr/package/setup remove')).toMatchObject({ exitCode: 0 });
+  expect(folders.flatMap((folder) => readdirSync(folder))).toEqual([]);
 });
 
 it('is refused on XenServer, and not removed while an SR is attached', long, async () => {

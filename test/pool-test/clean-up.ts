@@ -17,6 +17,7 @@ iptables-save | grep -e '^-A' || true
 iscsiadm -m session 2> /dev/null | sed 's/\\[[0-9]*\\]//'
 dmsetup ls | cut -f 1
 find /etc /usr/lib/systemd /usr/lib/udev /usr/libexec /usr/sbin -name '*gfs2*'
+find /etc/xapi.d /usr/libexec/xapi* -type d -not -name __pycache__
 grep -rls gfs2 /etc/lvm/*.conf /etc/lvm/master /etc/multipath* /etc/sysconfig || true`;
 
 const isNoted = async (host: Host): Promise<boolean> =>
