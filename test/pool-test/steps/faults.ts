@@ -192,8 +192,12 @@ export async function disableHa({ pool }: Stage): Promise<void> {
   if ((await pool.uuids('pool', { 'ha-enabled': 'true' })).length > 0) await pool.xe('pool-ha-disable');
 }
 
-const signal = (name: string, unit: string): string =>
-  `systemctl kill --kill-who=main --signal=${name} ${unit}`;
+/**
+ * Reaches all processes of the units, because the main process of the monitor's unit is only its launcher. Each unit needs its own
+ * command: systemd 219 ignores all but the first.
+ */
+const signal = (name: string, ...units: readonly string[]): string =>
+  units.map((unit) => `systemctl kill --signal=${name} ${unit}`).join('; ');
 
 export const faults: readonly Step[] = [
   losesHost({ name: 'power-member', title: 'power cut of a member' }),
@@ -213,7 +217,7 @@ export const faults: readonly Step[] = [
   losesHost({
     name: 'freeze',
     title: 'all daemons freeze',
-    cause: (_, host) => fire(host, signal('STOP', 'gfs2-sr-pool corosync dlm xapi')),
+    cause: (_, host) => fire(host, signal('STOP', 'gfs2-sr-pool', 'corosync', 'dlm', 'xapi')),
   }),
   losesHost({
     name: 'panic',
