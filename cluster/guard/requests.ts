@@ -12,7 +12,7 @@ export interface GuardedLun {
   readonly scsiId: string;
   /**
    * `well`. `open`: registered, but every host can write. `held`: registered, but writes are suspended, because other hosts may be
-   * fencing this one. `silent`: the LUN does not answer. `unknown`: the key is missing, and this host may have been fenced.
+   * fencing this one. `silent`: the LUN does not answer. `unknown`: the key is missing or not accepted, and this host may have been fenced.
    * `replaced`: a path has led to another LUN, so writes are suspended. `fenced`: the host is being reset. `unguarded`: the monitor does not answer.
    */
   readonly state: 'well' | 'open' | 'held' | 'silent' | 'replaced' | 'unknown' | 'fenced' | 'unguarded';

@@ -15,6 +15,8 @@ export class Heartbeat {
   own: Slot | undefined;
   /** The latest slot that the array has flushed. */
   durable: Slot | undefined;
+  /** How many heartbeats in a row the array has refused although it listed this host's key. */
+  refusals = 0;
   readonly #key: Key;
 
   constructor(key: Key) {
@@ -52,12 +54,18 @@ export class Heartbeat {
     // A flush empties the array's whole cache. So only a new state and new verdicts get one.
     const isDurable =
       slot.state !== this.durable?.state || !isDeepStrictEqual(slot.verdicts, this.durable.verdicts);
+    let isRefused = false;
     const outcome = await byFastestPath(withFirst(paths, answers.path), async (path) => {
       if (path.name !== answers.path.name) await requireSameLun(path);
       const written = await writeSlot(path, answers.blockSize, index, slot, { isDurable });
-      if (written === 'conflict') throw new Error(`${path.name} is not registered`);
-      return written;
+      if (written !== 'conflict') return written;
+      isRefused = true;
+      throw new Error(`${path.name} is not registered`);
+    }).catch((error: unknown) => {
+      this.refusals = isRefused && answers.found.own > 0 ? this.refusals + 1 : 0;
+      throw error;
     });
+    this.refusals = 0;
     if (outcome === 'full') return false;
     this.own = slot;
     if (isDurable) this.durable = slot;

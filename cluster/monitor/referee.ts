@@ -128,6 +128,9 @@ export class Referee {
   }
 }
 
+/** After fewer refused heartbeats, the registration of a new path may still be under way. */
+const lastingRefusals = 10;
+
 function stateOf(lun: WatchedLun, { end, suspend }: LunDecision): Omit<GuardedLun, 'scsiId'> {
   const { view, silence, reader } = lun;
   if (reader.replacement !== undefined) return { state: 'replaced', why: reader.replacement };
@@ -138,6 +141,11 @@ function stateOf(lun: WatchedLun, { end, suspend }: LunDecision): Omit<GuardedLu
     return {
       state: 'unknown',
       why: 'The target has forgotten this host, which has not registered again yet. If that lasts, repair the network between the hosts',
+    };
+  if (lun.heartbeat.refusals >= lastingRefusals)
+    return {
+      state: 'unknown',
+      why: "The array lists this host's key, and refuses its writes. Restart this host, and test the array with: gfs2-sr pool validate",
     };
   if (suspend !== undefined) return { state: 'held', why: suspend };
   if (view.found.reservation !== undefined) return { state: 'well' };

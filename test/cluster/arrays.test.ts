@@ -116,6 +116,21 @@ it('registers only once if the array keeps one registration for two paths', asyn
   await luns.release('lun1');
 });
 
+it('reports an array that lists its key, and refuses its writes after a reconnect', async () => {
+  const paths = [a];
+  const luns = startHost(paths, async () => [1]);
+  await luns.guard('lun1');
+  const look = async (): Promise<unknown> => {
+    for (let beats = 0; beats < 12; beats += 1) await luns.reach('lun1');
+    return luns.referee.luns.get('lun1')?.state;
+  };
+  paths[0] = new FakePath('a', lun, 'the new connection');
+  expect(await look()).toEqual({ state: 'unknown', why: expect.stringContaining('refuses its writes') });
+  paths[0] = a;
+  expect(await look()).toEqual({ state: 'well' });
+  await luns.release('lun1');
+});
+
 it('registers a path again that the array forgets while another path registers', async () => {
   const luns = startHost([a, b], async () => [1]);
   await luns.guard('lun1');
