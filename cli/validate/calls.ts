@@ -107,6 +107,7 @@ export class Workers implements AsyncDisposable {
         return path;
       },
       timeReads: (path) => this.#call(member, 'timeReads', devices.get(path) ?? ''),
+      reconnect: () => this.#call(member, 'reconnect'),
       ping: (address) => this.#call(member, 'ping', address),
       finish: () => this.#call(member, 'finish'),
     };

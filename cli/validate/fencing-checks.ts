@@ -28,18 +28,36 @@ const pathsOf = (paths: readonly TestedPath[], of: Tester): readonly TestedPath[
 const bare = (paths: readonly TestedPath[]): readonly LunPath[] => paths.map(({ path }) => path);
 const names = (paths: readonly TestedPath[]): string => paths.map(({ name }) => name).join(', ');
 
+/** Has a verdict only if the LUN belongs to others. */
+export async function findStrangers({ host, path }: TestedPath): Promise<readonly Verdict[]> {
+  const found = [...new Set(await askKeys(path))];
+  if (found.every((key) => hostBeside(host.key, key) !== undefined)) return [];
+  return [
+    failed(
+      `Hosts of another cluster are registered on the LUN (${found.join(', ')}).`,
+      'Choose another LUN, or clear its reservations on the array.',
+    ),
+  ];
+}
+
+/** Has no verdict without iSCSI, because only iSCSI has connections. */
+export async function checkReconnect(host: Tester): Promise<readonly Verdict[]> {
+  const isKept = await host.reconnect();
+  if (isKept === undefined) return [];
+  return [
+    isKept
+      ? passed('A registration outlives a lost connection.')
+      : failed(
+          'After a lost connection, the array does not know the registration of its path. So guests would get I/O errors after each outage of a path.',
+          powerFencing,
+        ),
+  ];
+}
+
 /** Registers every path, and removes what a validation has left whose host died. */
 export async function checkRegistrations(paths: readonly TestedPath[]): Promise<readonly Verdict[]> {
   const [first] = paths as [TestedPath];
   const found = new Set(await askKeys(first.path));
-  if ([...found].some((key) => hostBeside(first.host.key, key) === undefined)) {
-    return [
-      failed(
-        `Hosts of another cluster are registered on the LUN (${[...found].join(', ')}).`,
-        'Choose another LUN, or clear its reservations on the array.',
-      ),
-    ];
-  }
   await registerHosts(paths);
   for (const key of found) {
     if (!paths.some(({ host }) => host.key === key))

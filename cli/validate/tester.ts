@@ -50,6 +50,8 @@ export interface Tester {
   path(name: string): LunPath;
   /** Times some reads, in milliseconds. */
   timeReads(path: LunPath): Promise<readonly number[]>;
+  /** Whether a registration on an empty LUN outlives a lost connection. Undefined without iSCSI. */
+  reconnect(): Promise<boolean | undefined>;
   ping(address: string): Promise<Route>;
   /** Removes the host's registrations from an empty LUN, and disconnects it. */
   finish(): Promise<void>;

@@ -4,7 +4,14 @@ import { askBlockSize, send } from '../../cluster/reservations/commands.ts';
 import { requireSameLun } from '../../cluster/reservations/lun-identity.ts';
 import type { Configuration } from '../../volume/providers/driver/index.ts';
 import { checkCache, checkDiscard, checkThinPool, checkWriteSame } from './array-checks.ts';
-import { checkFailover, checkFences, checkRegistrations, checkSharedData } from './fencing-checks.ts';
+import {
+  checkFailover,
+  checkFences,
+  checkReconnect,
+  checkRegistrations,
+  checkSharedData,
+  findStrangers,
+} from './fencing-checks.ts';
 import { findSinglePoints, type Hop, judgeLatency, judgeRoutes } from './network-checks.ts';
 import { failed, orPassed, passed, type Result, unfinished, type Verdict, warning } from './result.ts';
 import { TestArea } from './test-area.ts';
@@ -148,6 +155,8 @@ class Validation {
     });
     await this.#check('thin-pool', () => checkThinPool(first.path));
     if (!this.#isEmpty) return void (await this.#check('cache', () => checkCache(first.path, false)));
+    if (!(await this.#check('registrations', () => findStrangers(first)))) return;
+    await this.#check('reconnect', () => checkReconnect(first.host));
     const isRegistered = await this.#check('registrations', async () => {
       this.#area = new TestArea(this.#paths, await askBlockSize(first.path));
       return await checkRegistrations(this.#paths);

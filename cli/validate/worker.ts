@@ -16,6 +16,7 @@ import { refuseLunOfOtherSr } from '../../volume/providers/lun/other-srs.ts';
 import { releaseStaleUses } from '../../volume/providers/lun/stale-uses.ts';
 import { transportFor } from '../../volume/providers/lun/transports.ts';
 import { ping } from './ping.ts';
+import { outlivesReconnect } from './reconnect.ts';
 import type { Connection, Sight } from './tester.ts';
 
 /** A SCSI command and its answer. Bytes are in base64. */
@@ -137,6 +138,11 @@ export class Worker {
       times.push(performance.now() - began);
     }
     return times;
+  }
+
+  async reconnect(): Promise<boolean | undefined> {
+    if (!this.#mayWrite || this.#lun === undefined) throw new Error('Only an empty LUN takes this test.');
+    return await outlivesReconnect(this.#lun.seen, this.#key);
   }
 
   #pathOf(device: string): KernelPath {

@@ -6,7 +6,7 @@ export {
   type IscsiStep,
   ScsiError,
 } from './errors.ts';
-export type { Chap, ConnectionOptions } from './options.ts';
+export { type Chap, type ConnectionOptions, randomIsid } from './options.ts';
 export { formatPortal, ISCSI_PORT, type Portal } from './portal.ts';
 export { type Capacity, parseCapacity10, parseCapacity16 } from './scsi/capacity.ts';
 export {

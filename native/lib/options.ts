@@ -21,6 +21,8 @@ export interface ConnectionOptions {
   readonly headerDigest?: 'none' | 'crc32c' | 'offer';
   /** Milliseconds for the whole login, and for each command. Default: 10,000. */
   readonly timeout?: number;
+  /** A value of `randomIsid`, to log in again as an earlier session. That ends the earlier one. Default: a new value. */
+  readonly isid?: Uint8Array;
   /** Aborts all running calls, and closes the session. */
   readonly signal?: AbortSignal;
 }
@@ -30,6 +32,9 @@ export const DEFAULT_TIMEOUT = 10_000;
 /** libiscsi truncates names and secrets after 255 bytes. */
 const MAX_CHAP_BYTES = 255;
 const MAX_NAME_BYTES = 223;
+
+/** The first byte of an ISID of type 10b. */
+const RANDOM_ISID = 0x80;
 
 const bytes = (text: string) => Buffer.from(text, 'utf8');
 
@@ -59,13 +64,15 @@ function checkName(name: string, whose: string): string | undefined {
 }
 
 function problem(options: ConnectionOptions, target: string | undefined): string | undefined {
-  const { portal, chap, mutualChap, timeout = DEFAULT_TIMEOUT } = options;
+  const { portal, chap, mutualChap, isid, timeout = DEFAULT_TIMEOUT } = options;
   if (portal.host === '' || /[\s[\]\0]/.test(portal.host))
     return 'the host of the portal is empty or malformed';
   if (!Number.isInteger(portal.port) || portal.port < 1 || portal.port > 65535) {
     return `${portal.port} is no port between 1 and 65535`;
   }
   if (!(timeout > 0 && timeout <= 0x7fffffff)) return 'the timeout is not a positive number of milliseconds';
+  if (isid !== undefined && (isid.length !== 6 || isid[0] !== RANDOM_ISID))
+    return 'the ISID is not of the random format, so it could end a session of the kernel';
   if (mutualChap !== undefined && chap === undefined) {
     return 'mutual CHAP needs a CHAP name and secret of the initiator as well';
   }
@@ -96,7 +103,7 @@ export function checkOptions(options: ConnectionOptions, step: IscsiStep, target
  */
 export function randomIsid(): Uint8Array {
   const isid = randomBytes(6);
-  isid[0] = 0x80;
+  isid[0] = RANDOM_ISID;
   return isid;
 }
 
@@ -109,7 +116,7 @@ export function nativeArguments(options: ConnectionOptions, target: string | und
   return [
     bytes(options.initiatorName),
     bytes(target ?? ''),
-    randomIsid(),
+    options.isid ?? randomIsid(),
     DIGESTS[headerDigest],
     bytes(chap?.user ?? ''),
     bytes(chap?.secret ?? ''),

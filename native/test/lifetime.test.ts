@@ -107,7 +107,7 @@ test('two hundred sessions come and go', async () => {
   await expectNoLeak(before + 1);
 });
 
-test('every login has an ISID of its own, of the random format', async () => {
+test('every login has an ISID of the random format, a new one unless it is given', async () => {
   const isids: string[] = [];
   await using served = await FakeTarget.start(async (peer) => {
     const request = await peer.login();
@@ -120,8 +120,14 @@ test('every login has an ISID of its own, of the random format', async () => {
     await session.close();
   }
   expect(new Set(isids).size).toBe(50);
-  // open-iscsi: 00023d...
   for (const isid of isids) expect(isid).toMatch(/^80/);
+
+  const again = (isid: Uint8Array) =>
+    login({ portal: served.portal, initiatorName: INITIATOR, target: TARGET, isid });
+  await (await again(Buffer.from(isids[0] ?? '', 'hex'))).close();
+  expect(isids.slice(50)).toEqual([isids[0]]);
+  const ofOpenIscsi = Buffer.from('00023d000001', 'hex');
+  await expect(again(ofOpenIscsi)).rejects.toMatchObject({ kind: 'invalid-argument' });
 });
 
 test('a connection that was never opened can be used and collected', async () => {

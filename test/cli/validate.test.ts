@@ -33,6 +33,7 @@ function fakeHost(
     connect: async () => ({ paths: paths.map((path) => path.name), hasMultipath: true, warnings: [] }),
     path: (wanted) => paths.find((path) => path.name === wanted) as LunPath,
     timeReads: async () => [1],
+    reconnect: async () => undefined,
     ping: async () => ({ interface: 'eth0', mtu: 9000, loss: 0, delay: 1, carriesMtu: true, ...route }),
     finish: async () => (sight.kind === undefined ? await leaveLun(paths, key) : undefined),
   };
@@ -63,7 +64,7 @@ async function run(
 const lines = (results: readonly Result[], wanted: Result['state']): string =>
   results.flatMap(({ check, state, found }) => (state === wanted ? [`${check}: ${found}`] : [])).join('\n');
 
-it('passes on a real target, and leaves its LUN as it was', async () => {
+it('fences on a real target, and leaves its LUN as it was', async () => {
   await using open = new AsyncDisposableStack();
   const tgtd = open.use(await startTgtd());
   await tgtd.addLun(await tgtd.addTarget(sharedTarget), { lun: 1, size: 4 << 20 });
@@ -110,6 +111,11 @@ it.each<[string, (pool: Pool) => unknown, RegExp]>([
     'too few registrations',
     ({ lun }) => (lun.room = 5),
     /^registrations: The LUN stores no more registrations/,
+  ],
+  [
+    'a registration that a new connection does not inherit',
+    ({ hosts }) => hosts.map((host) => (host.reconnect = async () => false)),
+    /^reconnect: After a lost connection, the array does not know the registration[^\n]*$/,
   ],
   ['a full pool', ({ lun }) => (lun.isFull = true), /^shared-data: The pool of the array has no space/],
   [

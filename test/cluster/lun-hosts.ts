@@ -8,10 +8,10 @@ import {
   type Transfer,
 } from 'node-iscsi-initiator';
 import { type Key, type LunPath, register, type ScsiAnswer } from '../../cluster/reservations/index.ts';
+import { sessionPath } from '../../cluster/reservations/session-path.ts';
 
 export const sharedTarget = 'iqn.2026-01.test:shared';
 const blockSize = 512;
-const nothing = new Uint8Array();
 let opened = 0;
 
 /** Has a LUN forget all registrations and reservations, as many an array does when it starts anew. */
@@ -49,12 +49,7 @@ export class SessionPath implements LunPath, AsyncDisposable {
 
   async command(block: Uint8Array, transfer: Transfer = {}): Promise<ScsiAnswer> {
     if (this.isLate) throw new Error(`${this.name} does not answer`);
-    try {
-      return { status: 0, data: await this.#session.command(this.#lun, block, transfer) };
-    } catch (error) {
-      if (error instanceof ScsiError) return { status: error.status, sense: error.sense, data: nothing };
-      throw error;
-    }
+    return await sessionPath(this.name, this.#session, this.#lun).command(block, transfer);
   }
 
   /** Whether the LUN takes a write of this host. */

@@ -39,6 +39,7 @@ export const validate: Scenario = {
     await step('an empty LUN', async () => {
       const printed = await run(0);
       assert.match(printed, /^passed {2}fence: Each host has fenced/m);
+      assert.match(printed, /^passed {2}reconnect: /m);
       await isClean();
       return `\n${printed}`;
     });

@@ -1,5 +1,6 @@
 /** The interface of transports. A transport connects this host to the LUN of an SR. */
 
+import type { ConnectionOptions, Portal, Session } from 'node-iscsi-initiator';
 import type { DiskPath, PathsHealth } from '../../../scsi/disks/paths.ts';
 import type { TargetPortal } from '../../../scsi/sessions/index.ts';
 import type { ProbeResult } from '../../../src/smapi/interface.ts';
@@ -59,6 +60,8 @@ export interface SeenLun {
   read(offset: number, length: number): Promise<Uint8Array>;
   /** Writes ranges in their order. Returns when all are on the medium. */
   write(writes: readonly LabelWrite[]): Promise<void>;
+  /** Runs an action in a new session of our own initiator. Absent without iSCSI. */
+  readonly withSession?: <T>(options: SessionOptions, use: SessionUse<T>) => Promise<T>;
   /**
    * Prepares a connection of this host's kernel to the LUN, but does not open it.
    *
@@ -68,6 +71,10 @@ export interface SeenLun {
   /** Opens the paths that the LUN has got since the SR was mounted. */
   completePaths(): Promise<void>;
 }
+
+/** Without a portal, the first one that works is used. */
+export type SessionOptions = Partial<Pick<ConnectionOptions, 'portal' | 'isid' | 'signal'>>;
+export type SessionUse<T> = (session: Session, lun: number, portal: Portal) => Promise<T>;
 
 /** A connection of this host's kernel to a LUN. */
 export interface LunConnection {

@@ -47,7 +47,7 @@ async function scsiIdOf(configuration: Readonly<Record<string, string>>): Promis
 
 async function inspect(configuration: Readonly<Record<string, string>>): Promise<SeenLun> {
   const config = parseLunConfig(configuration);
-  const { inspectLun, readLun, writeLun } = await import('./userspace.ts');
+  const { inspectLun, readLun, withSession, writeLun } = await import('./userspace.ts');
   const seen = await inspectLun(config);
   const { scsiId, size, content, obstacle, targets, warnings, lun } = seen;
   return {
@@ -57,6 +57,7 @@ async function inspect(configuration: Readonly<Record<string, string>>): Promise
     reach: { targets: targets.map(({ iqn, portals }) => ({ iqn, portals })) },
     read: (offset, length) => readLun(config, seen, offset, length),
     write: (writes) => writeLun(config, seen, writes),
+    withSession: (options, use) => withSession(config, seen, use, options),
     prepare: (isFirst) => connectBySessions(targets, scsiId, isFirst),
     async completePaths() {
       const { logIn } = await import('../../../scsi/sessions/index.ts');

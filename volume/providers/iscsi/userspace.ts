@@ -14,6 +14,7 @@ import type { Lun } from '../../probe/inventory.ts';
 import { identify } from '../../probe/lun.ts';
 import { obstacleOf } from '../../probe/lun-rows.ts';
 import type { Unit } from '../../probe/units.ts';
+import type { SessionOptions, SessionUse } from '../driver/transport.ts';
 
 /** Milliseconds for a whole inspection, and for a login with one or two commands. */
 const inspectionTimeout = 60_000;
@@ -126,17 +127,19 @@ export async function writeLun(
 }
 
 /** Uses the first portal that works. */
-async function withSession<T>(
+export async function withSession<T>(
   config: IscsiConfig,
   { lun, scsiId }: SeenLun,
-  use: (session: Session) => Promise<T>,
+  use: SessionUse<T>,
+  options: SessionOptions = {},
 ): Promise<T> {
   const initiatorName = readInitiatorName();
   const failures: unknown[] = [];
-  for (const portal of lun.portals) {
+  for (const portal of options.portal === undefined ? lun.portals : [options.portal]) {
     let session: Session;
     try {
       session = await login({
+        ...options,
         portal,
         target: lun.target,
         initiatorName,
@@ -152,7 +155,7 @@ async function withSession<T>(
       // the right one from this list.
       await session.reportLuns();
       await requireSame(session, lun);
-      return await use(session);
+      return await use(session, lun.entry.lun, portal);
     } catch (error) {
       throw new PluginError(
         'LunUnusable',
