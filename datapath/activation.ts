@@ -8,7 +8,7 @@ import {
   withActivationState,
 } from './disks/activation-state.ts';
 import { giveUpMirrors } from './disks/copies.ts';
-import { needsDevice } from './disks/dom0-devices.ts';
+import { canXapiConnectNbd, needsDevice } from './disks/dom0-devices.ts';
 import { describeDomain, findRival } from './disks/domains.ts';
 import { type Activation, type ActiveDisk, type Disk, type DiskDriver, reconcile } from './disks/driver.ts';
 import { ensureFreeSpaceWatcher, notifyWatcher } from './free-space/ensure-watcher.ts';
@@ -54,7 +54,8 @@ async function join<R extends ActivationRecord, Server>(
   const rival = mode === 'read-write' && !disk.sharable ? findRival(record.domains, domain) : undefined;
   if (rival !== undefined) throw inUse(disk.path, `is active read-write for ${describeDomain(rival)}`);
   await driver.publish(disk, server, record);
-  const served = (needsDevice(domain) ? await driver.addDevice?.(disk, record, state) : undefined) ?? record;
+  const getsDevice = needsDevice(domain, () => canXapiConnectNbd(driver, disk));
+  const served = (getsDevice ? await driver.addDevice?.(disk, record, state) : undefined) ?? record;
   if (record.domains.includes(domain) && record.isLeft !== true) return;
   const domains = [...new Set([...record.domains, domain])];
   state.write({ ...served, domains, takenAt: hostUptime(), isLeft: false });

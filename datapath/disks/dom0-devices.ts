@@ -1,15 +1,19 @@
 /** How xapi itself opens a disk in dom0, for example to export or copy it. */
 import { existsSync } from 'node:fs';
 import { isDom0Plug } from './dom0-plugs.ts';
-import type { Implementation } from './driver.ts';
+import type { Disk, DiskDriver, Implementation } from './driver.ts';
 
 /** xapi connects an NBD server with this program, which runs the host's nbd-client. */
 const manager = '/opt/xensource/libexec/nbd_client_manager.py';
 const clients = ['/usr/sbin/nbd-client', '/sbin/nbd-client', '/usr/bin/nbd-client'];
 
-/** Whether xapi can connect an NBD server on this host. */
-export function canXapiConnectNbd(): boolean {
-  return existsSync(manager) && clients.some((client) => existsSync(client));
+const hasTools = (): boolean => existsSync(manager) && clients.some((client) => existsSync(client));
+
+type Driver = Pick<DiskDriver<never, never>, 'isCutByNbdClient'>;
+
+/** Whether xapi can connect a disk's NBD server on this host, and then sees the whole disk. */
+export function canXapiConnectNbd(driver: Driver, disk: Disk, hasClient = hasTools): boolean {
+  return hasClient() && driver.isCutByNbdClient?.(disk) !== true;
 }
 
 /**
@@ -30,6 +34,6 @@ export function implementationsFor(
 }
 
 /** Whether a domain uses the block device of a disk that also has an NBD server. */
-export function needsDevice(domain: string, canConnectNbd = canXapiConnectNbd): boolean {
+export function needsDevice(domain: string, canConnectNbd: () => boolean): boolean {
   return !isDom0Plug(domain) || !canConnectNbd();
 }

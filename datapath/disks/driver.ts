@@ -116,6 +116,8 @@ export interface DiskDriver<R extends ActivationRecord, Server> {
    * changes.
    */
   listImplementations(disk: Disk): Promise<readonly Implementation[]> | readonly Implementation[];
+  /** Whether a device of nbd-client would lack the disk's last sector; see `deviceSize`. Absent if that is impossible or unknown. */
+  isCutByNbdClient?(disk: Disk, kernel?: string): boolean;
   /** Lines for diagnostics about this host's requirements for such disks. */
   describeHost(): Promise<readonly string[]> | readonly string[];
   /** Describes a disk's server for diagnostics. `access` is the disk's access mode, such as `read-write`. */

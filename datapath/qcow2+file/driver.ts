@@ -1,4 +1,5 @@
 import { existsSync } from 'node:fs';
+import { formatDriver } from '../../formats/index.ts';
 import { dropUnusedEnd } from '../../formats/qcow2/unused-end.ts';
 import { faultPoint } from '../../src/fault-point.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
@@ -15,6 +16,7 @@ import { checkImage } from '../images/image.ts';
 import type { ProcessRecord } from '../kernel-path/records.ts';
 import { countClients } from '../nbd/device.ts';
 import { republishDevice } from '../nbd/disk-device.ts';
+import { deviceSize } from '../nbd/kernel.ts';
 import { takeConnection } from '../nbd/take-connection.ts';
 import { type BlockNode, growth, type InputOutput, leafNode, type Place } from '../qemu/block-nodes.ts';
 import { setCachePart, withCache } from '../qemu/caches.ts';
@@ -75,6 +77,10 @@ export const qcow2FileDriver: DiskDriver<ProcessRecord, DiskServer> = {
   },
   check({ path }) {
     checkImage(path, 'qcow2');
+  },
+  isCutByNbdClient({ path }, kernel) {
+    const size = Number(formatDriver('qcow2').readHeader(path).size);
+    return deviceSize(size, kernel) !== size;
   },
   describeServer(record, access) {
     const { pid, io, depth } = record.process ?? {};

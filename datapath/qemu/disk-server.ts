@@ -6,7 +6,7 @@ import { log } from '../../src/posix/log.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
 import type { ActivationState } from '../disks/activation-state.ts';
 import { deviceImplementations } from '../disks/device-link.ts';
-import { needsDevice } from '../disks/dom0-devices.ts';
+import { canXapiConnectNbd, needsDevice } from '../disks/dom0-devices.ts';
 import { type Activation, type Disk, type DiskDriver, forget } from '../disks/driver.ts';
 import { liftLimits } from '../disks/limits.ts';
 import { lossyTimeout, tolerate } from '../disks/lossy.ts';
@@ -120,7 +120,7 @@ export async function startServer<R extends ServedRecord>(
   try {
     note({ process: await startProcess() });
     faultPoint('activate.served');
-    if ((await hasNbdDevices()) && needsDevice(domain)) {
+    if ((await hasNbdDevices()) && needsDevice(domain, () => canXapiConnectNbd(driver, disk))) {
       const server = serverOf(key, record);
       await connectDevice(key, server, !server.readOnly, (nbd) => note({ nbd }));
     }

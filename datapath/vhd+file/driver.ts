@@ -3,7 +3,7 @@ import { basename } from 'node:path';
 import { faultPoint } from '../../src/fault-point.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
 import type { ActivationState } from '../disks/activation-state.ts';
-import { needsDevice } from '../disks/dom0-devices.ts';
+import { canXapiConnectNbd, needsDevice } from '../disks/dom0-devices.ts';
 import { type Activation, type DiskDriver, forget, newRecord } from '../disks/driver.ts';
 import { lossyTimeout } from '../disks/lossy.ts';
 import { lockChain } from '../images/chain.ts';
@@ -164,7 +164,7 @@ async function start(activation: Activation, state: ActivationState<TapdiskRecor
       note({ tapdisk: { pid, ...(minor === undefined ? {} : { minor }) } }),
     );
     faultPoint('activate.served');
-    if (needsDevice(domain) && (await needsBlockDevice())) {
+    if (needsDevice(domain, () => canXapiConnectNbd(vhdFileDriver, disk)) && (await needsBlockDevice())) {
       await connectDevice(key, serverOf(key, record), false, (nbd) => note({ nbd }));
     }
     note({ domains: [domain] });

@@ -151,7 +151,7 @@ async function attach(address: Address, domain: string): Promise<Result<'Datapat
   return await withDisk(address, async (driver, disk) => {
     await driver.check(disk);
     const all = withIdentity(disk, await driver.listImplementations(disk));
-    return { implementations: implementationsFor(domain, all, canXapiConnectNbd) };
+    return { implementations: implementationsFor(domain, all, () => canXapiConnectNbd(driver, disk)) };
   });
 }
 
