@@ -1,4 +1,6 @@
 /** The variables of `make pool-test`. */
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
 
 export interface Options {
   /** The ssh destination of one host. xapi names the others. */
@@ -12,6 +14,8 @@ export interface Options {
   readonly secondLun: string | undefined;
   /** A command that takes `off` or `on`, and the name of a host. */
   readonly power: string | undefined;
+  /** A folder with xcp-ng-tests and its data.py. */
+  readonly xcpNgTests: string | undefined;
   readonly migrations: number;
   readonly disks: number;
   readonly guestType: string;
@@ -53,6 +57,7 @@ export function readOptions(variables: Readonly<Record<string, string | undefine
     lun: needed('LUN', 'the SCSI id of an empty LUN'),
     secondLun: optional('SECOND_LUN'),
     power: optional('POWER'),
+    xcpNgTests: optional('XCP_NG_TESTS'),
     migrations: count('MIGRATIONS', 50),
     disks: count('DISKS', 30),
     guestType: optional('GUEST_TYPE') ?? 'pv',
@@ -63,5 +68,9 @@ export function readOptions(variables: Readonly<Record<string, string | undefine
   };
   if (options.lun.toLowerCase() === options.secondLun?.toLowerCase())
     throw new Refusal('LUN and SECOND_LUN must differ.');
+  if (options.xcpNgTests !== undefined && !existsSync(join(options.xcpNgTests, 'data.py')))
+    throw new Refusal(
+      `XCP_NG_TESTS must name the folder of xcp-ng-tests. ${options.xcpNgTests} has no data.py.`,
+    );
   return options;
 }

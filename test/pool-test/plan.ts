@@ -9,6 +9,7 @@ import { hostReboots, lifeCycle, migrations } from './steps/life-cycle.ts';
 import { quicktest } from './steps/quicktest.ts';
 import { snapshots } from './steps/snapshots.ts';
 import { stuckDisks } from './steps/stuck-disks.ts';
+import { xcpNgTests } from './steps/xcp-ng-tests.ts';
 
 const groups: Readonly<Record<string, readonly Step[]>> = {
   create,
@@ -19,6 +20,7 @@ const groups: Readonly<Record<string, readonly Step[]>> = {
   lvm: besideSm,
   maintenance: [upgrade, hostReboots],
   quicktest,
+  'xcp-ng-tests': xcpNgTests,
   faults,
   formats,
 };

@@ -51,13 +51,14 @@ export class Pool implements AsyncDisposable {
   hosts: readonly Host[] = [];
   /** The host on which `xe` runs. */
   entry: Host;
+  /** Ends all commands after Ctrl-C. */
+  readonly signal: AbortSignal | undefined;
   readonly #folder = mkdtempSync(join(tmpdir(), 'pool-test-'));
-  readonly #signal: AbortSignal | undefined;
 
   private constructor({ pool, sshConfig }: Options, signal: AbortSignal | undefined) {
     const own = sshConfig === undefined ? '~/.ssh/config' : resolve(sshConfig);
     writeFileSync(join(this.#folder, 'config'), `Include "${own}"\nHost *\n  User root\n`);
-    this.#signal = signal;
+    this.signal = signal;
     this.entry = new Host('', pool, this.#connection(pool));
   }
 
@@ -146,7 +147,7 @@ export class Pool implements AsyncDisposable {
 
   #connection(machine: string): SshConnection {
     const [sockets, configuration] = [this.#folder, join(this.#folder, 'config')];
-    return new SshConnection({ machine, configuration, sockets, namespace: undefined, signal: this.#signal });
+    return new SshConnection({ machine, configuration, sockets, namespace: undefined, signal: this.signal });
   }
 }
 

@@ -1,5 +1,7 @@
 /** The storage suites of xapi's own quicktest, one step each. */
 import assert from 'node:assert/strict';
+import { writeFileSync } from 'node:fs';
+import { logFile } from '../logs.ts';
 import type { Stage } from '../stage.ts';
 import type { Step } from '../step.ts';
 
@@ -40,6 +42,7 @@ export const quicktest: readonly Step[] = Object.entries(suites).map(([name, sui
     const script =
       'ALCOTEST_COLUMNS=400 /opt/xensource/debug/quicktest -nocolour -sr "$1" -run-only "$2" 2>&1 || true';
     const output = await stage.pool.entry.run(['sh', '-c', script, 'sh', sr, suite], limit);
+    writeFileSync(logFile(name), output);
     await stage.plug(sr);
     const tests = (result: string): readonly string[] => [
       ...new Set(
@@ -51,7 +54,10 @@ export const quicktest: readonly Step[] = Object.entries(suites).map(([name, sui
     const [passed, failed] = [tests('OK'), tests('FAIL')];
     assert.match(output, / tests? run\./, `quicktest did not finish: ${output.slice(-500)}`);
     const unexpected = failed.filter((test) => !failsInXapi.test(test));
-    assert.ok(unexpected.length === 0, `${passed.length} pass; these fail: ${unexpected.join('; ')}`);
+    assert.ok(
+      unexpected.length === 0,
+      `${passed.length} pass. See ${logFile(name)} for: ${unexpected.join('; ')}`,
+    );
     assert.ok(passed.length > 0, 'No test has passed.');
     return `${passed.length} pass, ${failed.length} fail in xapi`;
   },
