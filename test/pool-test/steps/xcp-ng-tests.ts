@@ -20,7 +20,7 @@ import { requireEmpty } from './install.ts';
 /** The suite has one folder for each type of SR. This type is nearest to ours. */
 const folder = 'tests/storage/lvmoiscsi';
 
-/** docs/requirements.md says why the folder's other tests are left out. */
+/** The folder's other tests repeat quicktest, need a spare disk or a second pool, or expect sm (docs/requirements.md). */
 const parts = {
   'xt-disks': [
     'test_create_and_destroy_sr',
@@ -69,7 +69,16 @@ async function runSuite(stage: Stage, name: string, tests: readonly string[]): P
   const { stdout, stderr, exitCode } = await runOnHost(
     undefined,
     'pytest',
-    [folder, `--hosts=${address}`, '--image-format=qcow2', '--color=no', '-rA', '-k', tests.join(' or ')],
+    [
+      folder,
+      `--hosts=${address}`,
+      '--image-format=qcow2',
+      '--color=no',
+      '--maxfail=0',
+      '-rA',
+      '-k',
+      tests.join(' or '),
+    ],
     {
       directory: copy.path,
       timeout: limit * 1000,
@@ -81,7 +90,8 @@ async function runSuite(stage: Stage, name: string, tests: readonly string[]): P
   const found = (result: string): readonly string[] =>
     [...stdout.matchAll(new RegExp(`^(?:${result}) tests/\\S*::(\\S+)`, 'gm'))].map(([, test = '']) => test);
   const passed = found('PASSED');
-  const missing = tests.filter((test) => !passed.some((each) => each.startsWith(test)));
+  const ran = found('PASSED|FAILED|ERROR');
+  const missing = tests.filter((test) => !ran.some((each) => each.startsWith(test)));
   const failed = [...found('FAILED|ERROR'), ...missing];
   assert.ok(
     exitCode === 0 && failed.length === 0,
