@@ -6,6 +6,7 @@ import { readdirSync, readFileSync, rmSync } from 'node:fs';
 import { writeFileAtomically } from '../../src/atomic-file.ts';
 import { hostPaths } from '../../src/host-paths.ts';
 import { makeHostFolder } from '../../src/own-folder.ts';
+import { noteTime, readTime } from '../../src/time-note.ts';
 import type { Key } from '../reservations/index.ts';
 
 const folder = (): string => `${hostPaths.run}/guarded`;
@@ -40,21 +41,8 @@ function noteReplacement(scsiId: string, sentence: string): void {
   writeFileAtomically(`${replacements()}/${scsiId}`, `${sentence}\n`);
 }
 
-/** The host's monotonic time at which `performance.now()` of this process began. */
-const origin = (): number => Number(process.hrtime.bigint()) / 1e6 - performance.now();
-
 function noteUnsafe(scsiId: string, since: number | undefined): void {
-  if (since === undefined) {
-    rmSync(`${unsafeLuns()}/${scsiId}`, { force: true });
-    return;
-  }
-  makeHostFolder(unsafeLuns());
-  writeFileAtomically(`${unsafeLuns()}/${scsiId}`, `${Math.round(origin() + since)}\n`);
-}
-
-function readUnsafe(scsiId: string): number | undefined {
-  const text = readNote(`${unsafeLuns()}/${scsiId}`) ?? '';
-  return /^\d+$/.test(text) ? Number(text) - origin() : undefined;
+  noteTime(`${unsafeLuns()}/${scsiId}`, since);
 }
 
 function readNote(path: string): string | undefined {
@@ -86,5 +74,5 @@ export const guardedLuns: GuardedLuns = {
   noteReplacement,
   readReplacement: (scsiId) => readNote(`${replacements()}/${scsiId}`),
   noteUnsafe,
-  readUnsafe,
+  readUnsafe: (scsiId) => readTime(`${unsafeLuns()}/${scsiId}`),
 };

@@ -4,6 +4,8 @@
  * A host renews its lease when it completes a heartbeat on the heartbeat SR's LUN, or hears a quorum of at least half of the hosts.
  * A fenced host can do neither.
  */
+import { log } from '../../src/posix/log.ts';
+import { messageOf } from '../../src/text/error-message.ts';
 import { rest } from '../../src/wait.ts';
 import type { HaCluster, HaHost } from './ports.ts';
 import type { Replica } from './replica.ts';
@@ -29,15 +31,21 @@ export class Lease {
   readonly #replica: Replica;
   readonly #startedAt = performance.now();
   #heardAt = Number.NEGATIVE_INFINITY;
+  /** The last renewal that this monitor or an earlier one has noted. */
+  #notedAt = Number.NEGATIVE_INFINITY;
+  #hasWarned = false;
   #isAsking = false;
 
   constructor(host: HaHost, cluster: HaCluster, replica: Replica) {
     this.#host = host;
     this.#cluster = cluster;
     this.#replica = replica;
+    // A restart is no renewal, so restarts cannot keep a lost host alive.
+    this.#useStore(() => {
+      this.#notedAt = host.store.readRenewal() ?? this.#notedAt;
+    });
   }
 
-  /** A new monitor begins without a valid lease. So restarts cannot keep a lost host alive. */
   get state(): LeaseState {
     if (!needsLease(this.#replica.own)) return 'none';
     return this.#age < this.#timeout ? 'valid' : 'ended';
@@ -47,20 +55,45 @@ export class Lease {
     return this.#replica.state?.timeout ?? 0;
   }
 
-  get #age(): number {
+  get #renewedAt(): number {
     const reading = this.#cluster.lastReading(this.#replica.state?.lun ?? '');
-    return performance.now() - Math.max(this.#heardAt, reading?.at ?? Number.NEGATIVE_INFINITY);
+    return Math.max(this.#notedAt, this.#heardAt, reading?.at ?? Number.NEGATIVE_INFINITY);
+  }
+
+  get #age(): number {
+    return performance.now() - this.#renewedAt;
   }
 
   /** Renews the lease, and resets this host after its end. */
   async keep(signal: AbortSignal): Promise<void> {
     for (let ends = 0; !signal.aborted; ) {
+      if (this.state !== 'none') this.#note();
       if (this.state !== 'none' && this.#age > staleReading) void this.#askPeers();
       const hadTime = performance.now() - this.#startedAt >= this.#timeout;
       ends = this.state === 'ended' && hadTime ? ends + 1 : 0;
       if (ends >= checksInARow)
         this.#host.reset(`It has lost the other hosts and the heartbeat SR for ${this.#timeout / 1000} s`);
       await rest(pause, signal);
+    }
+  }
+
+  #note(): void {
+    const at = this.#renewedAt;
+    if (at === this.#notedAt) return;
+    this.#useStore(() => {
+      this.#host.store.noteRenewal(at);
+      this.#notedAt = at;
+    });
+  }
+
+  /** Without the note, a new monitor only has less time for its first renewal. */
+  #useStore(work: () => void): void {
+    try {
+      work();
+    } catch (error) {
+      if (!this.#hasWarned)
+        log('warning', `the lease does not outlast a restart of the monitor: ${messageOf(error)}`);
+      this.#hasWarned = true;
     }
   }
 

@@ -33,7 +33,7 @@ async function watch({ own, lost, hasKey, silence, isAllStorageFenced = async ()
   const host: HaHost = {
     uuid: 'host1',
     boot: 'boot',
-    store: { read: () => state, write: () => {} },
+    store: { read: () => state, write: () => {}, noteRenewal: () => {}, readRenewal: () => undefined },
     readSettings: () => settings,
     findHeartbeatSr: () => undefined,
     startWatchdog: async () => {},

@@ -6,6 +6,9 @@ export interface StateStore {
   read(): HaState | undefined;
   /** @param hasLease whether this host needs its lease in that state. */
   write(state: HaState, hasLease: boolean): void;
+  /** Notes the last renewal of the lease for the next monitor of this boot, by `performance.now()`. */
+  noteRenewal(at: number): void;
+  readRenewal(): number | undefined;
 }
 
 /** The heartbeat SR on this host. */

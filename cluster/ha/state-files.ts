@@ -6,6 +6,7 @@ import { hostPaths } from '../../src/host-paths.ts';
 import { makeHostFolder } from '../../src/own-folder.ts';
 import { log } from '../../src/posix/log.ts';
 import { messageOf } from '../../src/text/error-message.ts';
+import { noteTime, readTime } from '../../src/time-note.ts';
 import type { StateStore } from './ports.ts';
 import { type HaState, isHaState } from './state.ts';
 
@@ -13,6 +14,7 @@ const ofThisBoot = `${hostPaths.run}/ha.json`;
 const onDisk = `${hostPaths.state}/ha.json`;
 /** Tells script.cc that it must wait for the monitor. */
 const leaseMark = `${hostPaths.run}/ha-lease`;
+const renewal = `${hostPaths.run}/ha-renewal`;
 
 export const stateFiles: StateStore = {
   read: () => read(ofThisBoot) ?? read(onDisk),
@@ -29,6 +31,8 @@ export const stateFiles: StateStore = {
       );
     }
   },
+  noteRenewal: (at) => noteTime(renewal, at),
+  readRenewal: () => readTime(renewal),
 };
 
 /** A host without a copy gets one from the other hosts before it joins. */

@@ -7,7 +7,7 @@ import type { Pool } from './pool.ts';
 
 interface Condition {
   /** For how long it must hold. */
-  readonly seconds: number | ((pool: Pool, host: SimulatedHost) => number);
+  readonly seconds: number | ((pool: Pool) => number);
   holds(pool: Pool, host: SimulatedHost): boolean;
   /** What must be true at the end of that time, or later. */
   needs?(pool: Pool, host: SimulatedHost): boolean;
@@ -36,9 +36,7 @@ const conditions = {
     },
   },
   'it had neither the heartbeat SR nor a majority for T': {
-    // A new monitor begins without a lease.
-    seconds: ({ shape, clock }, host) =>
-      clock.now - host.monitorStartedAt < 25_000 ? 8 : (shape.haTimeout ?? 0) / 1000 - 5,
+    seconds: ({ shape }) => (shape.haTimeout ?? 0) / 1000 - 5,
     holds: (pool, host) =>
       pool.hasHa && pool.luns.slice(0, 1).some((lun) => !host.reaches(lun)) && !hearsAll(pool, host),
   },
@@ -91,8 +89,7 @@ export class Excuses {
           const key = host.life + excuse;
           const lasted = holds(pool, host) ? (this.#seconds.get(key) ?? 0) + 1 : 0;
           this.#seconds.set(key, lasted);
-          const hasLasted =
-            lasted > 0 && lasted >= (typeof seconds === 'number' ? seconds : seconds(pool, host));
+          const hasLasted = lasted > 0 && lasted >= (typeof seconds === 'number' ? seconds : seconds(pool));
           if (hasLasted && needs?.(pool, host) !== false) this.grant(host, excuse as Excuse);
         }
       }

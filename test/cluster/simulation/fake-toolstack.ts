@@ -18,6 +18,7 @@ export class FakeToolstack {
   readonly #host: SimulatedHost;
   #ha: HighAvailability | undefined;
   #saved: HaState | undefined;
+  #renewedAt: number | undefined;
   #xapi = Promise.resolve();
   #liveset: readonly LivesetHost[] = [];
   /** Whether an admin has asked for `xe host-emergency-ha-disable`. */
@@ -70,6 +71,11 @@ export class FakeToolstack {
         write: (state) => {
           if (!signal.aborted) this.#saved = state;
         },
+        noteRenewal: (at) => {
+          if (!host.hasRoomForNotes) throw new Error('no space left on device');
+          if (!signal.aborted) this.#renewedAt = at;
+        },
+        readRenewal: () => this.#renewedAt,
       },
       readSettings: () => ({ generation: 'first', timeout: pool.shape.haTimeout ?? 0, hosts }),
       findHeartbeatSr: () =>
@@ -110,6 +116,7 @@ export class FakeToolstack {
     this.isCoordinator = false;
     this.isDisabled = false;
     this.#liveset = [];
+    this.#renewedAt = undefined;
   }
 
   /** xapi's part of a shutdown. It ends with xapi. */

@@ -44,7 +44,6 @@ export class SimulatedHost {
   outlivesGap = false;
   /** When corosync has last separated it from half of the hosts, or more. */
   minorityAt = Number.NEGATIVE_INFINITY;
-  monitorStartedAt = 0;
   readonly #pool: Pool;
   #starts = 0;
   #thaw: PromiseWithResolvers<void> | undefined;
@@ -126,7 +125,6 @@ export class SimulatedHost {
     this.stopMonitor();
     this.#ending = new AbortController();
     const [pool, { signal }] = [this.#pool, this.#ending];
-    this.monitorStartedAt = pool.clock.now;
     const process: Process = {
       name: `host${this.id}`,
       clockError: pool.random.below(2) * pool.random.below(2_000),

@@ -170,6 +170,31 @@ export const rareCases: Readonly<Record<string, Case>> = {
   ),
   'a host without a lease loses both networks while /run is full, and its monitor restarts':
     isolateWithoutLease((victim) => victim?.startMonitor(), true),
+  'the monitors restart while the switch of both networks does': {
+    applies: ({ haTimeout }) => haTimeout === 60_000,
+    async run(pool) {
+      const gap = happen(pool, 'the switch of both networks restarts', 45);
+      pool.clock.after(5_000, () => {
+        for (const host of pool.hosts) host.startMonitor();
+      });
+      await gap;
+    },
+  },
+  'the monitor of an isolated host restarts again and again': {
+    ...resetsOne,
+    applies: ({ haTimeout }) => haTimeout !== undefined,
+    async run(pool) {
+      const [victim] = shuffled(pool) as [SimulatedHost];
+      const { life } = victim;
+      const { repairNetwork, repairStorage } = isolate(pool, victim);
+      for (let round = 0; round < 15; round++) {
+        await pool.clock.run(10_000);
+        if (victim.isAlive && victim.life === life) victim.startMonitor();
+      }
+      repairNetwork();
+      repairStorage();
+    },
+  },
   "a LUN's mapping is repaired while the monitor restarts": {
     ...resetsOne,
     async run(pool) {

@@ -204,6 +204,8 @@ export const rules: Readonly<Record<string, Removal>> = {
     ' && quorum.isBacked && !quorum.wasInDoubtSince(before)',
     '',
   ],
+  'pass the lease on to the next monitor': ['ha/lease.ts', 'host.store.readRenewal() ?? ', ''],
+  'renew no lease by a restart': ['ha/lease.ts', 'host.store.readRenewal()', 'performance.now()'],
   'call a disarmed host dead after the longest gap': [
     'ha/lost-hosts.ts',
     'silence >= this.#cluster.gap + byWatchdog',
