@@ -13,7 +13,8 @@ export function setCorosyncPriorities(pidFile = '/run/corosync.pid'): void {
   const pid = Number(readText(pidFile));
   if (programName(pid) !== 'corosync') return;
   // It is among the largest processes of dom0, and its death resets the host.
-  spareFromOomKiller(pid, 'never');
+  const refusal = spareFromOomKiller(pid, 'never');
+  if (refusal !== undefined) log('warning', `the kernel may kill corosync when memory runs out: ${refusal}`);
   const errors = listFolder(`/proc/${pid}/task`).map((thread) => leaveRealTime(Number(thread)));
   const error = errors.find((errno) => errno !== 0 && errno !== constants.errno.ESRCH);
   if (error !== undefined)

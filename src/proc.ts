@@ -88,9 +88,16 @@ export function processAge(pid: number): number {
   return Number(up) * 1000 - Number(started) * 10;
 }
 
-/** Makes the kernel kill a process late or never when memory runs out. Some containers do not allow that. */
-export function spareFromOomKiller(pid: number, when: 'late' | 'never' = 'late'): void {
+/**
+ * Makes the kernel kill a process late or never when memory runs out.
+ *
+ * @returns the cause of a failure. Some containers do not allow it.
+ */
+export function spareFromOomKiller(pid: number, when: 'late' | 'never' = 'late'): string | undefined {
   try {
     writeFileSync(`/proc/${pid}/oom_score_adj`, when === 'late' ? '-900' : '-1000');
-  } catch {}
+    return undefined;
+  } catch (error) {
+    return (error as Error).message;
+  }
 }
