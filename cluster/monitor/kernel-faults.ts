@@ -40,7 +40,7 @@ export async function followKernelFaults(
     }
     isRepairing = false;
     if (most > 0)
-      log('info', `gfs2 has released ${most} file locks, because a host left the cluster or the SR`);
+      log('info', `a host has left the cluster or the SR; file locks that gfs2 has released: ${most}`);
     for (const failure of failures) log('warning', `File locks could not be repaired: ${failure}`);
   };
   await followKernelLog((event) => {
