@@ -14,6 +14,8 @@ import { type MapAttributes, readHolders, readMap, readMaps } from './sysfs.ts';
 
 /** multipathd reads additional settings from this folder. */
 const settingsFolder = '/etc/multipath/conf.d';
+/** The LUNs of which multipathd makes maps. */
+const knownLuns = '/etc/multipath/wwids';
 /** Milliseconds for multipathd to make a map with all paths. */
 const mapTimeout = 20_000;
 /** Milliseconds for another call to change multipathd's settings. */
@@ -73,6 +75,16 @@ export async function flushMap({ name, uuid }: MapAttributes): Promise<void> {
     'MultipathFailed',
     `The multipath map ${name} cannot be removed (${output || 'multipath -f did nothing'}). Stop the program that uses it, and repeat the call.`,
   );
+}
+
+/**
+ * Keeps multipathd from making a map of a LUN again. With that map, sm finds the LUN in use unless the host
+ * has multipathing. The next attach makes the LUN known again.
+ */
+export async function forgetLun(scsiId: string): Promise<void> {
+  if (!existsSync(knownLuns) || !readFileSync(knownLuns, 'utf8').includes(`/${scsiId}/`)) return;
+  const { output, exitCode } = await attempt('multipath', ['-w', scsiId], { timeout });
+  if (exitCode !== 0) log('warning', `${knownLuns} still lists the LUN ${scsiId}: ${output}`);
 }
 
 /** Resizes a map to the size of its paths. */

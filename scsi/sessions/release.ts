@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { log } from '../../src/posix/log.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
 import { writeToKernel } from '../disks/host-command.ts';
-import { flushMap, mapOf, mapOver, removeQueueing } from '../disks/multipath.ts';
+import { flushMap, forgetLun, mapOf, mapOver, removeQueueing } from '../disks/multipath.ts';
 import { unitFile } from '../disks/sysfs.ts';
 import { type OpenDevices, readOpenDevices, usesOf } from '../disks/users.ts';
 import { setRecoveryTimeout } from './block-device.ts';
@@ -46,6 +46,7 @@ export async function release(iqns: readonly string[], scsiId: string): Promise<
   ]);
   removeQueueing(scsiId);
   if (map !== undefined) await flushMap(map);
+  await forgetLun(scsiId);
   await withSmPaused(() => withTargets(iqns, () => leaveTargets(iqns, scsiId, paths)));
 }
 

@@ -10,8 +10,11 @@ import { isInstalled } from './steps/install.ts';
 /** While a host has this file, all of gfs2-iscsi-sr on it belongs to the test. */
 const noted = `${workFolder}/before`;
 
-/** One fact on each line. */
-const describe = `for kind in vm snapshot template sr; do xe $kind-list --minimal | tr , '\\n' | sed "s/^/$kind /"; done
+/** One fact on each line. It fails if xapi does not answer. */
+const describe = `for kind in vm snapshot template sr; do
+  uuids=$(xe $kind-list --minimal)
+  echo "$uuids" | tr , '\\n' | sed "s/^/$kind /"
+done
 rpm -qa
 iptables-save | grep -e '^-A' || true
 iscsiadm -m session 2> /dev/null | sed 's/\\[[0-9]*\\]//'
@@ -74,8 +77,10 @@ export async function cleanUp(stage: Stage): Promise<void> {
   const differences = await pool.onAll(async (host) => {
     const before = new Set((await host.run(['cat', noted])).split('\n'));
     const after = new Set((await host.sh(describe)).split('\n'));
+    const wwid = await host.sh('grep -sF "/$1/" /etc/multipath/wwids || true', stage.options.lun);
     await host.run(['rm', '-rf', guestFolder, workFolder]);
     return [
+      ...(wwid === '' ? [] : [`${host.name} lists the LUN in /etc/multipath/wwids`]),
       ...[...after.difference(before)].map((line) => `${host.name} has ${line}`),
       ...[...before.difference(after)].map((line) => `${host.name} lacks ${line}`),
     ];
