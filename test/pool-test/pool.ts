@@ -10,7 +10,7 @@ import type { Options } from './options.ts';
 /** Seconds for one command, and for one wait. Emulated hosts are slow, and real ones boot slowly. */
 export const within = 1200;
 
-type Fields = Readonly<Record<string, string | number>>;
+export type Fields = Readonly<Record<string, string | number>>;
 export type Row = Readonly<Record<string, string>>;
 
 export class Host {

@@ -4,7 +4,7 @@ import { eventually } from '../../vagrant/scenarios/support/eventually.ts';
 import { Guest } from './guest.ts';
 import { prefix } from './names.ts';
 import type { Options } from './options.ts';
-import { type Host, type Pool, within } from './pool.ts';
+import { type Fields, type Host, type Pool, within } from './pool.ts';
 
 const disksOfGuest = 10;
 
@@ -25,16 +25,8 @@ export class Stage {
     if (known !== undefined) return known;
     await this.removeGuests();
     await this.removeSrs();
-    const { portals, target, lun } = this.options;
-    const sr = await this.pool.xe('sr-create', {
-      type: 'gfs2',
-      shared: 'true',
-      'name-label': name,
-      'device-config:ips': portals,
-      'device-config:iqns': target,
-      'device-config:ScsiId': lun,
-      ...(format === 'qcow2' ? {} : { 'device-config:image-format': format }),
-    });
+    const more = format === 'qcow2' ? {} : { 'device-config:image-format': format };
+    const sr = await this.#createSr(name, this.options.lun, more);
     assert.deepEqual(await this.unplugged(sr), [], 'The SR is not plugged on all hosts.');
     return sr;
   }
@@ -73,15 +65,20 @@ export class Stage {
     }
   }
 
-  /** Destroys the test's SRs whose names begin with a word, or all of them. */
+  /** Destroys the test's SRs whose names begin with a word, or all of them. Their LUNs are then empty. */
   async removeSrs(word = ''): Promise<void> {
-    for (const { uuid = '', 'name-label': name = '' } of await this.pool.list('sr', 'uuid,name-label')) {
+    const srs = await this.pool.list('sr', 'uuid,name-label,type');
+    for (const { uuid = '', 'name-label': name = '', type } of srs) {
       if (!name.startsWith(`${prefix} ${word}`)) continue;
       await this.plug(uuid);
       for (const vdi of await this.pool.uuids('vdi', { 'sr-uuid': uuid, managed: 'true' }))
         await this.pool.xe('vdi-destroy', { uuid: vdi });
-      await this.unplug(uuid);
-      await this.pool.xe('sr-destroy', { uuid });
+      const [pbd] = await this.pool.list('pbd', 'device-config', { 'sr-uuid': uuid });
+      await this.#destroySr(uuid);
+      if (type !== 'lvmoiscsi') continue;
+      // sm leaves the metadata of LVM on its LUN. An SR of ours replaces that, and leaves nothing.
+      const [, lun = ''] = /\bSCSIid: ([^;\s]+)/.exec(pbd?.['device-config'] ?? '') ?? [];
+      await this.#destroySr(await this.#createSr(`${name} end`, lun, { 'device-config:force': 'true' }));
     }
   }
 
@@ -105,6 +102,23 @@ export class Stage {
     await eventually('the SR is plugged on all hosts', { within: within / 2, every: 10 }, async () =>
       assert.deepEqual(await this.unplugged(sr), []),
     );
+  }
+
+  #createSr(name: string, lun: string, more: Fields): Promise<string> {
+    return this.pool.xe('sr-create', {
+      type: 'gfs2',
+      shared: 'true',
+      'name-label': name,
+      'device-config:ips': this.options.portals,
+      'device-config:iqns': this.options.target,
+      'device-config:ScsiId': lun,
+      ...more,
+    });
+  }
+
+  async #destroySr(uuid: string): Promise<void> {
+    await this.unplug(uuid);
+    await this.pool.xe('sr-destroy', { uuid });
   }
 
   async #start(

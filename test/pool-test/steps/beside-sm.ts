@@ -79,6 +79,7 @@ export const besideSm: readonly Step[] = [
       await stage.plug(lvm);
       await stage.removeGuests('lvm');
       await ours.undisturbed(() => stage.removeSrs('lvm'));
+      await requireEmpty(stage, options.secondLun ?? '');
     },
   },
 ];
