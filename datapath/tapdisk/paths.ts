@@ -42,6 +42,13 @@ export function nbdSocket({ pid, minor }: TapdiskName): string {
   return join(controlFolder, `nbd${pid}.${minor}`);
 }
 
+/** Reads a tapdisk's minor from the name of that socket, which is the same in blktap 3 and 4. */
+export function minorOf(pid: number): number | undefined {
+  const socket = new RegExp(`^nbd${pid}\\.(\\d+)$`);
+  const [minor] = listFolder(controlFolder).flatMap((name) => socket.exec(name)?.[1] ?? []);
+  return minor === undefined ? undefined : Number(minor);
+}
+
 /** The socket on which a tapdisk receives connections from other processes. */
 export function connectionSocket({ pid, minor }: TapdiskName): string {
   return join(controlFolder, `nbdserver-new${pid}.${minor}`);

@@ -9,7 +9,6 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { waitsFor } from '../../src/call/deadline.ts';
 import { faultPoint } from '../../src/fault-point.ts';
 import { makeHostFolder } from '../../src/own-folder.ts';
-import { openFiles } from '../../src/proc.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
 import { logPlace } from '../../src/systemd/logs.ts';
 import { flushFile } from '../disks/flush.ts';
@@ -18,7 +17,15 @@ import { findProcess, killProcess, waitForExit } from '../disks/process.ts';
 import { moveDiskToScope } from '../disks/scope.ts';
 import type { LockedChain } from '../images/chain.ts';
 import { waitForSpace } from '../preloaded/library.ts';
-import { nbdSocket, programOf, readAnswer, removeOwnFiles, type TapdiskName, tapdiskPaths } from './paths.ts';
+import {
+  minorOf,
+  nbdSocket,
+  programOf,
+  readAnswer,
+  removeOwnFiles,
+  type TapdiskName,
+  tapdiskPaths,
+} from './paths.ts';
 import { pauseByTapCtl, requireTapCtl, TapCtlError, tapCtl } from './tap-ctl.ts';
 
 /**
@@ -262,12 +269,6 @@ function isOpen(name: TapdiskName): boolean {
 async function flushImage(path: string, lossy: boolean): Promise<void> {
   // Without a file, the volume was destroyed.
   if (existsSync(path)) await flushFile(path, lossy);
-}
-
-/** Reads a tapdisk's minor from the name of a file that the tapdisk keeps open. */
-function minorOf(pid: number): number | undefined {
-  const [minor] = openFiles(pid).flatMap((file) => /\/tapdisk-(\d+)$/.exec(file)?.[1] ?? []);
-  return minor === undefined ? undefined : Number(minor);
 }
 
 function requireShort(path: string): void {

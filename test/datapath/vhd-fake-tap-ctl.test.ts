@@ -70,4 +70,14 @@ describe.skipIf(hasCommand('nbd-client'))('tap-ctl, by a fake', () => {
       ]);
     },
   );
+
+  it('with /run emptied, activate leaves a tapdisk running, and detach frees its minor', async () => {
+    const { host, disk, image, options, calls } = prepare();
+    await host.call('Datapath.activate', disk, options);
+    rmSync(host.run, { recursive: true });
+    expect((await host.failure('Datapath.activate', disk, options)).params[0]).toBe('VolumeInUse');
+    expect(calls().slice(4)).toEqual([]);
+    await host.call('Datapath.detach', disk, options);
+    expect([isFree(image), existsSync(marker)]).toEqual([true, false]);
+  });
 });

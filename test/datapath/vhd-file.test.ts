@@ -55,7 +55,9 @@ function listTraces(): readonly string[] {
   const list = (path: string): readonly string[] => (existsSync(path) ? readdirSync(path) : []);
   return [
     ...list(control).filter((name) => name !== 'tapdisk'),
+    // The minors: files of blktap 4, or devices of blktap 3's kernel module.
     ...list(join(control, 'tapdisk')),
+    ...list('/sys/class/blktap2'),
     ...list('/dev/shm').filter((name) => name.startsWith('td3-')),
     ...list('/dev/shm/metrics'),
   ];
