@@ -1,6 +1,7 @@
 /** Volumes that are branched while their disks run, and go on running. */
 import { statSync } from 'node:fs';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { openFiles } from '../../src/proc.ts';
 import type { Volume } from '../../src/smapi/interface.ts';
 import { runningFaultPoints } from '../../volume/trees/fault-points.ts';
 import { blocksOf } from '../support/changed-blocks.ts';
@@ -226,8 +227,10 @@ describe.each(formats)('disks in %s', (format) => {
     const guest = await guests.start(volume);
     await guest.write(1, 0);
     expect((await volumes.call('SR.stat', { sr })).health).toEqual(['Healthy', '']);
-    guests.kill();
+    const killed = guests.kill();
     await guest.leave();
+    // The kernel needs a moment to end a tapdisk.
+    await expect.poll(() => killed.flatMap(openFiles), { timeout: 30_000 }).toEqual([]);
     const [kind, said] = (await volumes.call('SR.stat', { sr })).health;
     expect(kind).toBe('Healthy');
     expect(said).toContain(`${imageOf(volume)} has ended, so its VM gets I/O errors`);
