@@ -65,7 +65,7 @@ export class Stage {
     }
   }
 
-  /** Destroys the test's SRs whose names begin with a word, or all of them. Their LUNs are then empty. */
+  /** Destroys the test's SRs, and empties their LUNs. With a word, takes only SRs whose names begin with it. */
   async removeSrs(word = ''): Promise<void> {
     const srs = await this.pool.list('sr', 'uuid,name-label,type');
     for (const { uuid = '', 'name-label': name = '', type } of srs) {
@@ -77,7 +77,8 @@ export class Stage {
       await this.#destroySr(uuid);
       if (type !== 'lvmoiscsi') continue;
       // sm leaves the metadata of LVM on its LUN. An SR of ours replaces that, and leaves nothing.
-      const [, lun = ''] = /\bSCSIid: ([^;\s]+)/.exec(pbd?.['device-config'] ?? '') ?? [];
+      const [, lun] = /\bSCSIid: ([^;\s]+)/.exec(pbd?.['device-config'] ?? '') ?? [];
+      assert.ok(lun !== undefined, `The SR "${name}" named no LUN, so its metadata stays.`);
       await this.#destroySr(await this.#createSr(`${name} end`, lun, { 'device-config:force': 'true' }));
     }
   }
