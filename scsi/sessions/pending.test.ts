@@ -5,11 +5,13 @@ import { isLoggingIn, waitForLogins } from './pending.ts';
 
 it('finds a pending login until it ends', async () => {
   const iqn = 'iqn.2026-11.org.example:pending';
-  const args = ['-e', 'setTimeout(() => {}, 60_000)', '--', '-m', 'node', '-T', iqn, '--login'];
-  const child = spawn(process.execPath, args, { argv0: 'iscsiadm', stdio: 'ignore' });
+  const script = 'console.log(); setTimeout(() => {}, 60_000)';
+  const args = ['-e', script, '--', '-m', 'node', '-T', iqn, '--login'];
+  const child = spawn(process.execPath, args, { argv0: 'iscsiadm', stdio: ['ignore', 'pipe', 'inherit'] });
   const ended = once(child, 'exit');
   try {
-    await once(child, 'spawn');
+    // The event `spawn` can come before the kernel shows the arguments.
+    await once(child.stdout, 'data');
     expect(isLoggingIn([iqn.toUpperCase()])).toBe(true);
     expect(isLoggingIn([`${iqn}2`])).toBe(false);
     const settled = waitForLogins([iqn], 60_000);

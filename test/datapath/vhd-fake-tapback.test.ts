@@ -22,7 +22,8 @@ it('where tapback runs, a guest gets its disk by its socket, with no block devic
   const child = spawn(program, ['60'], { stdio: 'ignore' });
   try {
     await once(child, 'spawn');
-    expect(readFileSync(`/proc/${child.pid}/comm`, 'utf8')).toBe('tapback\n');
+    // The event can come before the kernel shows the name.
+    await expect.poll(() => readFileSync(`/proc/${child.pid}/comm`, 'utf8')).toBe('tapback\n');
     const { implementations } = await host.call('Datapath.attach', { uri, domain: '1' }, options);
     const params = expect.stringMatching(/^nbd:unix:.*\/disk\/[0-9a-f]{32}\/nbd:exportname=disk$/);
     expect(implementations).toEqual([
