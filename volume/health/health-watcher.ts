@@ -14,9 +14,9 @@ const interval = 1_000;
 const pauseFactor = 5;
 
 async function watch({ sr, clustered }: Watched): Promise<never> {
-  const { health } = await loadProvider(sr.provider);
   for (let took = 0; ; ) {
     await sleep(Math.max(interval, pauseFactor * took));
+    const { health } = await loadProvider(sr.provider);
     const begun = performance.now();
     const storage = await health?.(sr);
     took = performance.now() - begun;

@@ -1,6 +1,5 @@
 /** SR.attach of an SR on a LUN. */
 
-import { statfsSync } from 'node:fs';
 import { basename } from 'node:path';
 import type { ClusterStatus } from '../../../cluster/index.ts';
 import { learnWriteCache } from '../../../scsi/disks/write-cache.ts';
@@ -28,6 +27,7 @@ import { describeThisHost, deviceSize, digestsOf, enter, refuseDuplicateInitiato
 import { mountSr, unmountSr } from './mount.ts';
 import { findMount, mountPath } from './mounts.ts';
 import { type RecognisedSr, recogniseSr } from './recognise.ts';
+import { noteSpace } from './space.ts';
 import { releaseStaleUses } from './stale-uses.ts';
 import { providerOf, transportFor } from './transports.ts';
 import { mounterOf } from './users.ts';
@@ -200,16 +200,4 @@ async function register(uuid: string, device: string, self: SrHost, lockTable: s
   );
   noteSpace(uuid);
   return identity;
-}
-
-/** Records the sizes of an SR's filesystem for times when it does not answer. */
-export function noteSpace(uuid: string): { readonly free: bigint; readonly total: bigint } {
-  const { bavail, blocks, bsize } = statfsSync(mountPath(uuid), { bigint: true });
-  const space = { free: bavail * bsize, total: blocks * bsize };
-  const use = findLunUse(uuid);
-  const text = { free: space.free.toString(), total: space.total.toString() };
-  if (use !== undefined && (use.space?.free !== text.free || use.space.total !== text.total)) {
-    noteLunUse({ ...use, space: text });
-  }
-  return space;
 }

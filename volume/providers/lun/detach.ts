@@ -7,15 +7,16 @@ import { listBareVolumes } from '../../catalog/volumes.ts';
 import { volumesInUse } from '../../images/in-use.ts';
 import { changeCatalog, readCatalog } from '../../store/catalog.ts';
 import type { LunUse } from '../driver/transport.ts';
-import { noteSpace } from './attach.ts';
 import { attempt, disconnectLun } from './connect.ts';
 import { stopAt } from './fault-points.ts';
+import { explainWait, isWithdrawn } from './gfs2-state.ts';
 import { requireUsable } from './health.ts';
 import { withLunLock } from './lun-lock.ts';
 import { findLunUse, forgetLunUse } from './lun-use.ts';
 import { describeThisHost, deviceSize, enter, leave } from './membership.ts';
-import { explainWait, isWithdrawn, unmountSr } from './mount.ts';
+import { unmountSr } from './mount.ts';
 import { findMount, mountPath } from './mounts.ts';
+import { noteSpace } from './space.ts';
 import { loadTransport, transportOf } from './transports.ts';
 import { activeImages, mounterOf } from './users.ts';
 

@@ -7,7 +7,6 @@ import { listHosts } from '../../catalog/hosts.ts';
 import { splitLockTable } from '../../layout/gfs2-superblock.ts';
 import { changeCatalog } from '../../store/catalog.ts';
 import type { Growth } from '../driver/index.ts';
-import { noteSpace } from './attach.ts';
 import { lunOf } from './detach.ts';
 import { stopAt } from './fault-points.ts';
 import { requireUsable } from './health.ts';
@@ -15,6 +14,7 @@ import { withLunLock } from './lun-lock.ts';
 import { agreedSize } from './lun-size.ts';
 import { copyToLabel, describeThisHost, enter } from './membership.ts';
 import { findMount } from './mounts.ts';
+import { noteSpace } from './space.ts';
 import { transportOf } from './transports.ts';
 
 /** Milliseconds for gfs2_grow, which writes the headers of all new resource groups. */

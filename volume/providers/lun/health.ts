@@ -7,8 +7,8 @@ import type { Health } from '../../../src/smapi/interface.ts';
 import type { AttachedSr } from '../../attached/attached.ts';
 import type { Space, StorageHealth } from '../driver/index.ts';
 import type { LunUse } from '../driver/transport.ts';
+import { explainWait, isWithdrawn } from './gfs2-state.ts';
 import { findLunUse, noteLunUse } from './lun-use.ts';
-import { explainWait, isWithdrawn } from './mount.ts';
 import { findMount } from './mounts.ts';
 import { transportOf } from './transports.ts';
 

@@ -7,33 +7,30 @@ import type { AttachedSr } from '../../attached/attached.ts';
 import type { CatalogWriter } from '../../catalog/locked.ts';
 import type { Catalog } from '../../store/catalog.ts';
 import type { Provider, Space } from '../driver/index.ts';
-import { attachSr, noteSpace } from './attach.ts';
-import { attempt } from './connect.ts';
-import { createSr } from './create.ts';
-import { destroySr } from './destroy.ts';
-import { detachSr } from './detach.ts';
 import { storageHealth } from './health.ts';
 import { findLunUse } from './lun-use.ts';
-import { copyToLabel, listSharers } from './membership.ts';
 import { storageMetrics } from './metrics.ts';
 import { findMount, mountPath } from './mounts.ts';
-import { markLunsOfSrs } from './other-srs.ts';
+import { noteSpace } from './space.ts';
 import { providerOf, transportFor } from './transports.ts';
 
-/** The driver of all providers that use LUNs. */
+/** The driver of all providers that use LUNs. Frequent calls need only health, space and metrics, so the rest loads on demand. */
 export const lunProvider: Provider = {
   clustered: true,
-  create: createSr,
-  attach: attachSr,
-  detach: detachSr,
-  destroy: destroySr,
+  create: async (configuration, identity) =>
+    await (await import('./create.ts')).createSr(configuration, identity),
+  attach: async (configuration, uuid) => await (await import('./attach.ts')).attachSr(configuration, uuid),
+  detach: async (sr) => await (await import('./detach.ts')).detachSr(sr),
+  destroy: async (sr) => await (await import('./destroy.ts')).destroySr(sr),
   space,
   health: storageHealth,
   metrics: storageMetrics,
-  listSharers,
+  listSharers: async (sr) => await (await import('./membership.ts')).listSharers(sr),
   renamed,
-  probe: async (configuration) =>
-    await markLunsOfSrs(await (await transportFor(configuration)).probe(configuration)),
+  async probe(configuration) {
+    const { markLunsOfSrs } = await import('./other-srs.ts');
+    return await markLunsOfSrs(await (await transportFor(configuration)).probe(configuration));
+  },
   grow: async (sr) => await (await import('./grow.ts')).growSr(sr),
   findOwner: async (configuration) => await (await import('./adopt.ts')).findOwner(configuration),
   adopt: async (configuration) => await (await import('./adopt.ts')).adoptSr(configuration),
@@ -50,6 +47,10 @@ function space({ uuid, path }: AttachedSr): Space {
 async function renamed(sr: AttachedSr, catalog: Catalog<CatalogWriter>): Promise<void> {
   const device = findMount(sr.path)?.source;
   if (device === undefined) return;
+  const [{ attempt }, { copyToLabel }] = await Promise.all([
+    import('./connect.ts'),
+    import('./membership.ts'),
+  ]);
   await attempt(`the label of the SR ${sr.uuid} was not changed`, () => copyToLabel(catalog, device, {}));
 }
 

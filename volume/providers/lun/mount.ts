@@ -1,5 +1,5 @@
 /** Mounts and unmounts the filesystem of an SR. Both may wait in the kernel for other hosts. */
-import { existsSync, mkdirSync, readFileSync, rmdirSync } from 'node:fs';
+import { existsSync, mkdirSync, rmdirSync } from 'node:fs';
 import { release } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { removeFlushDevices } from '../../../datapath/running/index.ts';
@@ -11,12 +11,8 @@ import { log } from '../../../src/posix/log.ts';
 import { PluginError } from '../../../src/smapi/errors.ts';
 import { waitUntil } from '../../../src/wait.ts';
 import { commonFormat, isKnownFormat } from '../../layout/gfs2-format.ts';
-import {
-  decodeSuperblock,
-  splitLockTable,
-  superblockLength,
-  superblockOffset,
-} from '../../layout/gfs2-superblock.ts';
+import { decodeSuperblock, superblockLength, superblockOffset } from '../../layout/gfs2-superblock.ts';
+import { explainWait } from './gfs2-state.ts';
 import { findMount, mountPath } from './mounts.ts';
 import { mounterOf, processesIn } from './users.ts';
 
@@ -101,17 +97,6 @@ async function waiting(uuid: string, lockTable: string, stuck: number | undefine
   );
 }
 
-/** Explains why a filesystem's lockspace waits, without a full stop; undefined if it does not wait. */
-export async function explainWait(lockTable: string): Promise<string | undefined> {
-  const { lockspaceWait } = await import('../../../cluster/index.ts');
-  try {
-    const sentence = await lockspaceWait(splitLockTable(lockTable).filesystem);
-    return sentence?.replace(/\.$/, '');
-  } catch (error) {
-    return (error as Error).message.replace(/\.$/, '');
-  }
-}
-
 /**
  * Unmounts an SR's filesystem, if it is mounted.
  *
@@ -171,13 +156,4 @@ function unmountFailed(
 function makeMountPoint(path: string): void {
   makeHostFolder(hostPaths.mounts);
   mkdirSync(path, { recursive: true, mode: 0o700 });
-}
-
-/** Whether the kernel has withdrawn the filesystem after an error; undefined if it is not mounted here. */
-export function isWithdrawn(lockTable: string): boolean | undefined {
-  try {
-    return readFileSync(`/sys/fs/gfs2/${lockTable}/withdraw`, 'utf8').trim() === '1';
-  } catch {
-    return undefined;
-  }
 }
