@@ -2,8 +2,10 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { linkTarget, listFolder } from '../proc.ts';
 
-/** Checks for threads and the like that are still ending. By the clock, an overloaded host would replace sound processes. */
+/** Checks for timers and the like that are still ending. By the clock, an overloaded host would replace sound processes. */
 const checks = 50;
+/** Further checks while a thread ends. It must finish its start first, and never ends if it hangs in a storage. */
+const threadChecks = 2_000;
 
 /** The state of a process before its first call. */
 export class Traces {
@@ -29,6 +31,9 @@ export class Traces {
     for (const name of Reflect.ownKeys(globalThis)) {
       if (!this.#globals.has(name)) Reflect.deleteProperty(globalThis, name);
     }
+    // Node lists a thread that was told to end by its port.
+    const hasThread = (): boolean => process.getActiveResourcesInfo().includes('MessagePort');
+    for (let check = 0; check < threadChecks && hasThread(); check++) await sleep(2);
     for (let check = 0; check < checks; check++, await sleep(2)) {
       if (process.getActiveResourcesInfo().length === 0 && openFiles() === this.#files) return true;
     }
