@@ -17,7 +17,7 @@
       # A program that any dom0 can start, whatever its C library.
       "target_name": "relay",
       "type": "executable",
-      "sources": ["src/standby/circumstances.cc", "src/standby/keeper.cc", "src/standby/peer.cc", "src/standby/relay.cc"],
+      "sources": ["src/standby/circumstances.cc", "src/standby/keeper.cc", "src/standby/load.cc", "src/standby/peer.cc", "src/standby/relay.cc"],
       "cflags": ["-Wall", "-Wextra", "-Werror", "-Os"],
       "ldflags": ["-static", "-s"]
     },

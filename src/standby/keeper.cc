@@ -9,7 +9,6 @@
 #include <limits.h>
 #include <poll.h>
 #include <signal.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -22,6 +21,7 @@
 
 #include "circumstances.h"
 #include "clock.h"
+#include "load.h"
 #include "peer.h"
 
 namespace {
@@ -36,6 +36,10 @@ constexpr long kMaxWait = 500;
 // each call takes longer, so the time of kSpareStarts starts counts there.
 constexpr long kSpareAfter = 250;
 constexpr long kSpareStarts = 3;
+// While our processes fill all processors, the time of this many starts passes between two starts. A new process
+// compiles all modules of its first call, which costs about ten times as much as the call. So an overloaded host
+// would spend its time on starts, and its queue would only grow.
+constexpr long kFullStarts = 10;
 // Time until an idle process ends while another one is idle, too. The last idle process stays for kFirstLimit
 // multiplied by the square of the number of calls, up to kIdleLimit. So single calls, each from its own
 // session, do not fill the memory with keepers.
@@ -52,7 +56,7 @@ constexpr long kStoppedLimit = 50;
 // Time for a process to start or to prepare itself. If an overloaded host missed it, each call there would
 // cost two starts. Callers do not wait that long.
 constexpr long kStartLimit = 120'000;
-constexpr int kTick = 1'000;
+constexpr long kTick = 1'000;
 
 enum class State {
   // These states end soon.
@@ -77,16 +81,6 @@ struct Process {
     since = Now();
   }
 };
-
-bool ProcessorsAreBusy() {
-  // proc(5): the fourth field begins with the number of runnable threads, including this one.
-  int running = 0;
-  FILE* const file = fopen("/proc/loadavg", "re");
-  if (file == nullptr) return false;
-  const bool known = fscanf(file, "%*s %*s %*s %d", &running) == 1;
-  fclose(file);
-  return known && running > sysconf(_SC_NPROCESSORS_ONLN);
-}
 
 // Sends a caller, or a message without one for -1. If the process has ended, its socket reports that, and the
 // caller connects again.
@@ -203,10 +197,17 @@ class Keeper {
     if (!crowded) {
       const long called = Now() - called_;
       const long spare_after = std::max(kSpareAfter, kSpareStarts * start_time_);
-      return Has(State::kPreparing) || called < spare_after || called >= kSurplusLimit || Start();
+      return Has(State::kPreparing) || called < spare_after || called >= kSurplusLimit || IsFull() || Start();
     }
     const long wait = kWaitPerProcess * static_cast<long>(processes_.size());
-    return Now() - quiet_ < (ProcessorsAreBusy() ? kMaxWait : std::min(wait, kMaxWait)) || Start();
+    return Now() - quiet_ < (ProcessorsAreBusy() ? kMaxWait : std::min(wait, kMaxWait)) || IsFull() || Start();
+  }
+
+  // Whether another process would only slow down the others. Calls that wait for a storage leave room for one.
+  bool IsFull() const {
+    if (Now() - started_ >= kFullStarts * start_time_) return false;
+    const auto computes = [](const Process& each) { return WantsProcessor(each.pid); };
+    return std::count_if(processes_.begin(), processes_.end(), computes) >= CountOwnProcessors();
   }
 
   bool Start() {
@@ -256,7 +257,9 @@ class Keeper {
     // Callers that already wait would end the poll at once.
     if (!crowded) events.push_back({kListener, POLLIN, 0});
     const bool soon = crowded || Now() - called_ < kPause;
-    poll(events.data(), events.size(), soon ? static_cast<int>(kWaitPerProcess) : kTick);
+    // Checks cost time, too, so a slow host makes fewer of them.
+    const long pause = std::clamp(start_time_ / 10, kWaitPerProcess, kTick);
+    poll(events.data(), events.size(), static_cast<int>(soon ? pause : kTick));
     for (size_t index = processes_.size(); index-- > 0;) {
       if (events[index].revents != 0) Receive(processes_.begin() + static_cast<long>(index));
     }
@@ -265,7 +268,10 @@ class Keeper {
   void Receive(std::vector<Process>::iterator process) {
     char word = 0;
     if (recv(process->channel, &word, 1, MSG_DONTWAIT) == 1) {
-      if (process->state == State::kStarting) start_time_ = Now() - process->since;
+      if (process->state == State::kStarting) {
+        started_ = Now();
+        start_time_ = started_ - process->since;
+      }
       process->Change(word == 'i' ? State::kIdle : State::kBusy);
       return;
     }
@@ -288,7 +294,8 @@ class Keeper {
   bool failed_ = false;
   std::vector<Process> processes_;
   long calls_ = 0;
-  // How long the last process took to start.
+  // When the last process had started, and how long that took.
+  long started_ = 0;
   long start_time_ = 0;
   // When the last call came.
   long called_ = Now();

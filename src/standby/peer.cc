@@ -13,13 +13,26 @@ ucred Peer(int connection) {
   return credentials;
 }
 
-bool IsRunning(pid_t pid) {
+namespace {
+
+// The letter of a process's state, as in ps(1). A process that does not exist has X.
+char StateOf(pid_t pid) {
   char text[512] = {};
   const int fd = open(("/proc/" + std::to_string(pid) + "/stat").c_str(), O_RDONLY | O_CLOEXEC);
-  if (fd < 0) return false;
+  if (fd < 0) return 'X';
   const ssize_t length = read(fd, text, sizeof text - 1);
   close(fd);
   // proc(5): the state follows the name in brackets, and the name can contain brackets, too.
   const char* const end = length > 0 ? strrchr(text, ')') : nullptr;
-  return end != nullptr && strchr("TZX", end[2]) == nullptr;
+  return end == nullptr ? 'X' : end[2];
+}
+
+}  // namespace
+
+bool IsRunning(pid_t pid) {
+  return strchr("TZX", StateOf(pid)) == nullptr;
+}
+
+bool WantsProcessor(pid_t pid) {
+  return StateOf(pid) == 'R';
 }

@@ -9,3 +9,6 @@ ucred Peer(int connection);
 
 // Whether a process exists and is not stopped by a signal.
 bool IsRunning(pid_t pid);
+
+// Whether the main thread of a process computes, or waits for a processor.
+bool WantsProcessor(pid_t pid);

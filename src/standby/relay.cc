@@ -26,6 +26,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cstdint>
 #include <string>
 #include <vector>
@@ -33,6 +34,7 @@
 #include "circumstances.h"
 #include "clock.h"
 #include "keeper.h"
+#include "load.h"
 #include "peer.h"
 
 namespace {
@@ -41,6 +43,8 @@ namespace {
 // busy keeper only has other callers before us. Starting a process for each call would then take even longer.
 constexpr int kCheckInterval = 50;
 constexpr long kLimit = 10'000;
+// The maximum wait while the processors are busy. A process for each waiting call would add to their load.
+constexpr long kBusyLimit = 40'000;
 constexpr int kQueue = 4096;
 constexpr int kStreams = 3;
 
@@ -199,9 +203,12 @@ Received Receive(int connection, int milliseconds, Message& message) {
 // the connection was closed because that process was killed.
 pid_t WaitForTaker(int connection) {
   const pid_t keeper = Peer(connection).pid;
-  for (const long end = Now() + kLimit; Now() < end && signalled == 0;) {
+  const long begun = Now();
+  for (long waited = 0; signalled == 0; waited = Now() - begun) {
+    if (waited >= kBusyLimit || (waited >= kLimit && !ProcessorsAreBusy())) break;
     int32_t number = 0;
-    switch (Receive(connection, kCheckInterval, number)) {
+    // The pauses grow, so that a long queue costs little.
+    switch (Receive(connection, std::max(kCheckInterval, static_cast<int>(waited / 10)), number)) {
       case Received::kMessage:
         return number;
       case Received::kEnd:

@@ -2,8 +2,9 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { chmodSync, mkdirSync, mkdtempSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { cpus, tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { linkTarget, processState, readLines, readText } from '../../src/proc.ts';
 import { entryFile, installedRoot, volumePluginFolder } from '../support/installation.ts';
@@ -47,6 +48,8 @@ function query(
 
 const keepers = (): readonly number[] => findStandby(run).keepers;
 const standing = (): readonly number[] => findStandby(run).takers.map(({ pid }) => pid);
+
+const isAtWork = (pid: number): boolean => linkTarget(`/proc/${pid}/fd/0`)?.startsWith('/dev/null') === false;
 
 async function until(isSo: () => boolean): Promise<void> {
   while (!isSo()) await new Promise((resolve) => setTimeout(resolve, 10));
@@ -228,8 +231,6 @@ describe('a call that is at work', () => {
       env: { ...process.env, ...environment },
       stdio: ['pipe', 'pipe', 'ignore'],
     });
-    const isAtWork = (pid: number): boolean =>
-      linkTarget(`/proc/${pid}/fd/0`)?.startsWith('/dev/null') === false;
     await until(() => standing().some(isAtWork));
     return { child, taker: standing().find(isAtWork) as number };
   }
@@ -300,20 +301,67 @@ sys.stdin.read()`;
   await once(other, 'close');
 });
 
-it('take later calls on a host so slow that the first caller gave up', long, async () => {
-  const root = join(folder, 'root');
-  copyInstallation(root);
-  const [program, gate] = [join(root, 'usr/libexec/gfs2-iscsi-sr/standby.cjs'), join(folder, 'gate')];
-  const wait = `while (require('node:fs').existsSync(${JSON.stringify(gate)})) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 50);`;
-  writeFileSync(gate, '');
-  writeFileSync(program, `${wait}\n${readText(program)}`);
-  const first = query(['--json'], request, {}, root);
-  await until(() => standing().length > 0);
-  const [slow] = standing();
-  expect((await first).exitCode).toBe(0);
-  rmSync(gate);
-  expect((await query(['--json'], request, {}, root)).exitCode).toBe(0);
-  expect(standing()).toContain(slow);
+describe('on a slow host', long, () => {
+  const pause = (milliseconds: number): string =>
+    `Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ${milliseconds});`;
+  let root: string;
+  let gate: string;
+  let whileGate: string;
+  beforeEach(() => {
+    [root, gate] = [join(folder, 'root'), join(folder, 'gate')];
+    whileGate = `while (require('node:fs').existsSync(${JSON.stringify(gate)}))`;
+    writeFileSync(gate, '');
+  });
+
+  /** Installs a plugin whose calls print their process. Both arguments are code that runs first. */
+  function install(atStart: string, atCall = ''): void {
+    copyInstallation(root, `require('node:fs').writeSync(2, String(process.pid)); ${atCall}`);
+    const program = join(root, 'usr/libexec/gfs2-iscsi-sr/standby.cjs');
+    writeFileSync(program, `${atStart}\n${readText(program)}`);
+  }
+
+  it('they take later calls after the first caller gave up', async () => {
+    install(`${whileGate} ${pause(50)}`);
+    const first = query(['--json'], request, {}, root);
+    await until(() => standing().length > 0);
+    const [slow] = standing();
+    expect((await first).exitCode).toBe(0);
+    rmSync(gate);
+    expect((await query(['--json'], request, {}, root)).exitCode).toBe(0);
+    expect(standing()).toContain(slow);
+  });
+
+  it('a caller waits longer for them while the processors are busy', async () => {
+    install(`${whileGate} ${pause(50)}`);
+    for (const _ of [...cpus(), 'one more']) {
+      spawn('nice', ['-n', '19', 'sh', '-c', 'while [ -e "$0" ]; do :; done', gate], { stdio: 'ignore' });
+    }
+    const call = query(['--json'], request, {}, root);
+    await until(() => standing().length > 0);
+    const [slow] = standing();
+    // On an idle host, the caller starts its own process after 10 s.
+    await sleep(13_000);
+    rmSync(gate);
+    expect(await call).toMatchObject({ exitCode: 0, stderr: String(slow) });
+  });
+
+  it.each([
+    ['computes, the next call waits for its process', ';', 1],
+    ['sleeps, the next call gets another process', pause(50), 2],
+  ])('while a call on the only processor %s', async (_what, work, processes) => {
+    install(pause(2_000), `if (process.argv.includes('-h')) ${whileGate} ${work}`);
+    const processor = /^Cpus_allowed_list:\s+(\d+)/m.exec(readText('/proc/self/status') ?? '')?.[1] ?? '0';
+    const entry = entryFile(volumePluginFolder, 'Plugin.query', root);
+    const call = (word: string): Promise<Ended> =>
+      runProcess('taskset', ['-c', processor, entry, word], request, environment);
+    const first = call('-h');
+    await until(() => standing().some(isAtWork));
+    const second = call('--json');
+    await (processes === 1 ? sleep(5_000) : second);
+    expect(standing()).toHaveLength(processes);
+    rmSync(gate);
+    expect(new Set([(await first).stderr, (await second).stderr]).size).toBe(processes);
+  });
 });
 
 it('are of the version that is installed, and go with the plugin', async () => {
