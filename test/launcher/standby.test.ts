@@ -346,7 +346,8 @@ describe('on a slow host', long, () => {
   });
 
   it.each([
-    ['computes, the next call waits for its process', ';', 1],
+    // The loop allocates nothing, because a thread sleeps during parts of a garbage collection.
+    ['computes, the next call waits for its process', 'for (let step = 0; step < 1e8; step++);', 1],
     ['sleeps, the next call gets another process', pause(50), 2],
   ])('while a call on the only processor %s', async (_what, work, processes) => {
     install(pause(2_000), `if (process.argv.includes('-h')) ${whileGate} ${work}`);
