@@ -43,7 +43,7 @@ export async function mergeThroughPowerCut(stage: Stage, sr: Sr): Promise<void> 
       .exec(['gfs2-sr', 'gc', 'run', sr.uuid, '--rate', '1'], { timeout: 600_000 })
       .then(({ stdout }) => stdout)
       .catch(() => undefined);
-    await eventually('the merge', { within: 60 }, () => merging.exec(['pgrep', '-f', 'qemu-img commit']));
+    await eventually('the merge', { within: 60 }, () => merging.exec(['pgrep', '-f', 'qemu-img convert']));
     await sleep(6_000);
     const changing = await changeHalfway(merging, sr);
     await machine.powerCut();
