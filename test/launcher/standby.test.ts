@@ -313,7 +313,7 @@ describe('on a slow host', long, () => {
     writeFileSync(gate, '');
   });
 
-  /** Installs a plugin whose calls print their process. Both arguments are code that runs first. */
+  /** Installs a plugin that prints its process ID in each call. The arguments are code to run before each start and each call. */
   function install(atStart: string, atCall = ''): void {
     copyInstallation(root, `require('node:fs').writeSync(2, String(process.pid)); ${atCall}`);
     const program = join(root, 'usr/libexec/gfs2-iscsi-sr/standby.cjs');
