@@ -12,10 +12,9 @@ import { messageOf } from '../../src/text/error-message.ts';
  */
 export function dropScheduler(device: string): void {
   const file = `/sys/block/${device}/queue/scheduler`;
-  // The change waits for the kernel's other processors, so it is made only once for each device.
-  if (!/\[(?!none\])/.test(readText(file) ?? '')) return;
   try {
-    writeFileSync(file, 'none');
+    // The change waits for the kernel's other processors, so it is made only once for each device.
+    if (/\[(?!none\])/.test(readText(file) ?? '')) writeFileSync(file, 'none');
   } catch (error) {
     log('warning', `/dev/${device} keeps its I/O scheduler: ${messageOf(error)}`);
   }

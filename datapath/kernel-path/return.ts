@@ -59,7 +59,7 @@ async function bindParent(key: string, path: string, onChosen: (loop: number) =>
   try {
     await lock(image, 'exclusive', lockTimeout, `the image ${path}`);
     recordImageHolder(image);
-    await bindLoop(image, loopIdentity({ key, path }).name, false, (loop) => {
+    await bindLoop(image, loopIdentity({ key, path }), false, (loop) => {
       onChosen(loop);
       hideDevice(key, `loop${loop}`);
     });

@@ -5,12 +5,14 @@
  * flock(2). The loop device keeps that open file, so the lock lasts exactly as long as the device is bound.
  * No process has to hold the lock, and no dead process can lose it.
  */
+
 import { closeSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { constants } from 'node:os';
 import { basename } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { waitsFor } from '../../src/call/deadline.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
+import { tryRead } from '../../src/try-read.ts';
 import { waitUntil } from '../../src/wait.ts';
 import { describeHolders } from '../block-device/holders.ts';
 import { dropScheduler } from '../block-device/scheduler.ts';
@@ -50,23 +52,29 @@ export function loopIdentity({ key, path }: { readonly key: string; readonly pat
  * Binds a free loop device to an open file.
  *
  * The device never clears itself, because LO_FLAGS_AUTOCLEAR is off. I/O is direct if the filesystem allows
- * that for blocks of 512 bytes.
+ * that for blocks of 512 bytes. After an error, the device is released.
  *
  * @param image descriptor of the file, with its lock; may be closed afterwards.
  * @param onChosen receives the device's number before the device is bound, so that a record can name it.
  */
 export async function bindLoop(
   image: number,
-  name: string,
+  identity: LoopIdentity,
   readOnly: boolean,
   onChosen: (number: number) => void,
 ): Promise<number> {
   const bound = await takeFreeLoop((number) => {
     onChosen(number);
-    return tryBind(number, image, name, readOnly);
+    return tryBind(number, image, identity.name, readOnly);
   });
   dropScheduler(`loop${bound}`);
-  await dropPartitions(bound);
+  try {
+    await dropPartitions(bound);
+  } catch (error) {
+    // The device would keep the image's lock, and no host could start the disk.
+    await unbindLoop(bound, identity, 5_000);
+    throw error;
+  }
   return bound;
 }
 
@@ -232,9 +240,5 @@ async function stableStatus(number: number): Promise<LoopStatus | undefined> {
 
 /** The path of a loop device's file, as the kernel shows it; undefined without a file. */
 function backingFile(number: number): string | undefined {
-  try {
-    return readFileSync(`/sys/block/loop${number}/loop/backing_file`, 'utf8').replace(/\n$/, '');
-  } catch {
-    return undefined;
-  }
+  return tryRead(() => readFileSync(`/sys/block/loop${number}/loop/backing_file`, 'utf8').replace(/\n$/, ''));
 }

@@ -174,7 +174,7 @@ async function start(activation: Activation, state: ActivationState<LoopRecord>)
     faultPoint('activate.image-locked');
     reverter.add(() => state.remove());
     reverter.add(() => unhideDevices(disk.key));
-    const loop = await bindLoop(image, loopIdentity(disk).name, readOnly, (number) => {
+    const loop = await bindLoop(image, loopIdentity(disk), readOnly, (number) => {
       state.write({ ...record, loop: number });
       hideDevices(disk.key, [`loop${number}`]);
       faultPoint('activate.intended');
