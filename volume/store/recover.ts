@@ -44,7 +44,8 @@ export async function recoverIntents(database: CatalogWriter, folder: string): P
     if (image !== undefined) await attempt(folder, intent, () => recoverImage(database, folder, image));
   }
   // Remove these files last, because other images may name them as parents until their recovery.
-  const named = new Set(namedParents(database, folder));
+  const named = namedParents(database, folder);
+  if (named === undefined) return;
   for (const intent of listIntents(database)) {
     if (findImage(database, intent.uuid) !== undefined || named.has(imageName(intent))) continue;
     await attempt(folder, intent, () => removeOrphanedFile(database, folder, intent));
@@ -59,20 +60,20 @@ async function attempt(folder: string, intent: Intent, recover: () => Promise<vo
   }
 }
 
-/** Lists the parent files that images with intents name. */
-function namedParents(database: CatalogReader, folder: string): readonly string[] {
-  return listIntents(database).flatMap((intent) => {
-    const image = findImage(database, intent.uuid);
+/** The parent files that images with intents name. Undefined if a read fails, because any file may be among them then. */
+function namedParents(database: CatalogReader, folder: string): ReadonlySet<string> | undefined {
+  const named = new Set<string>();
+  for (const image of listIntents(database).flatMap(({ uuid }) => findImage(database, uuid) ?? [])) {
     try {
-      const backing =
-        image === undefined
-          ? undefined
-          : formatDriver(image.format).readHeader(imageFile(folder, image)).backing;
-      return backing === undefined ? [] : [backing.name];
-    } catch {
-      return [];
+      const { backing } = formatDriver(image.format).readHeader(imageFile(folder, image));
+      if (backing !== undefined) named.add(backing.name);
+    } catch (error) {
+      // A missing or damaged image names none.
+      const { errno, code } = error as NodeJS.ErrnoException;
+      if (errno !== undefined && code !== 'ENOENT') return undefined;
     }
-  });
+  }
+  return named;
 }
 
 function removeOrphanedFile(database: CatalogWriter, folder: string, intent: Intent): void {
