@@ -151,7 +151,7 @@ build/pool-test/guest/ramdisk: $(wildcard test/pool-test/guest/*) | build/Releas
 	$(NODE) test/pool-test/guest/build.ts $(@D)
 
 # The same program for tests: a call dies where GFS2_SR_FAULT tells it to.
-build/fault-points/.built: build/installed test/support/call-process.ts
+build/fault-points/.built: build/installed test/support/call-process.ts test/support/failing-read.ts
 	rm -rf build/fault-points
 	$(NODE) packaging/bundle.ts build/fault-points --fault-points
 	cp --recursive --symbolic-link --no-clobber $(CURDIR)/build/root/usr/libexec/gfs2-iscsi-sr/. build/fault-points

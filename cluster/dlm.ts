@@ -1,6 +1,8 @@
 /** The state of dlm_controld and of the kernel's dlm. */
+
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { processAge, readText } from '../src/proc.ts';
+import { tryRead } from '../src/try-read.ts';
 import { ask } from './ask.ts';
 
 /** A host, as dlm_controld reports it. */
@@ -101,11 +103,7 @@ export function parseLockspaces(text: string): readonly Lockspace[] {
 
 /** The cluster of the kernel's dlm. Undefined if dlm_controld has not set one. */
 export function kernelClusterName(): string | undefined {
-  try {
-    return readFileSync(`${configfs}/cluster_name`, 'utf8').trim();
-  } catch {
-    return undefined;
-  }
+  return tryRead(() => readFileSync(`${configfs}/cluster_name`, 'utf8').trim());
 }
 
 /** The lockspaces of the kernel, including orphaned ones without a daemon. */
@@ -140,13 +138,11 @@ export interface DlmDaemon {
 /** Returns undefined if no dlm_controld runs. */
 export function dlmDaemon(): DlmDaemon | undefined {
   const file = '/run/dlm_controld/dlm_controld.pid';
-  try {
+  return tryRead(() => {
     const pid = Number.parseInt(readFileSync(file, 'utf8'), 10);
     if (readFileSync(`/proc/${pid}/comm`, 'utf8').trim() !== 'dlm_controld') return undefined;
     return { pid, startedAt: statSync(file).mtimeMs, age: processAge(pid) };
-  } catch {
-    return undefined;
-  }
+  });
 }
 
 /** Stops dlm_controld with SIGSTOP, or lets it continue. The kernel's locks do not need it while the members stay the same. */

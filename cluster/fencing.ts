@@ -1,6 +1,8 @@
 /** Tells how this host's dlm_controld would fence other hosts. */
+
 import { accessSync, constants, readFileSync, statSync } from 'node:fs';
 import { basename } from 'node:path';
+import { tryRead } from '../src/try-read.ts';
 import { type DlmDaemon, dlmDaemon, dlmSettings } from './dlm.ts';
 import { type ConfiguredFencing, parseDlmConf, storageAgent } from './dlm-conf.ts';
 import { hostFiles } from './host-files.ts';
@@ -48,11 +50,7 @@ function listAgents({ agents, everyHost }: ConfiguredFencing): readonly string[]
 }
 
 function readConfigured(): ConfiguredFencing {
-  try {
-    return parseDlmConf(readFileSync(hostFiles.dlmConf, 'utf8'));
-  } catch {
-    return { agents: new Map() };
-  }
+  return tryRead(() => parseDlmConf(readFileSync(hostFiles.dlmConf, 'utf8'))) ?? { agents: new Map() };
 }
 
 /**
@@ -68,11 +66,7 @@ export function wasChangedSince(
 }
 
 function changedAt(file: string): number {
-  try {
-    return statSync(file).mtimeMs;
-  } catch {
-    return 0;
-  }
+  return tryRead(() => statSync(file).mtimeMs) ?? 0;
 }
 
 /** Finds an agent without a path in the folders of systemd's services. */

@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { hostPaths } from './host-paths.ts';
+import { tryRead } from './try-read.ts';
 
 /**
  * The uuid by which xapi knows this host (`INSTALLATION_UUID`), or on a host without xapi its machine-id
@@ -17,9 +18,5 @@ export function hostUuid(): string | undefined {
 }
 
 function read(file: string): string {
-  try {
-    return readFileSync(file, 'utf8');
-  } catch {
-    return '';
-  }
+  return tryRead(() => readFileSync(file, 'utf8')) ?? '';
 }

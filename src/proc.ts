@@ -1,25 +1,19 @@
 /**
  * Reads files below /proc and /sys. Processes and devices can disappear at any time, so unreadable files
- * count as missing.
+ * count as missing. A lack of descriptors or memory is an error.
  */
+
 import { readdirSync, readFileSync, readlinkSync, writeFileSync } from 'node:fs';
+import { tryRead } from './try-read.ts';
 
 /** Lists the names in a folder. */
 export function listFolder(folder: string): readonly string[] {
-  try {
-    return readdirSync(folder);
-  } catch {
-    return [];
-  }
+  return tryRead(() => readdirSync(folder)) ?? [];
 }
 
 /** Reads a file, without whitespace at its end. */
 export function readText(file: string): string | undefined {
-  try {
-    return readFileSync(file, 'utf8').trimEnd();
-  } catch {
-    return undefined;
-  }
+  return tryRead(() => readFileSync(file, 'utf8').trimEnd());
 }
 
 export function readLines(file: string): readonly string[] {
@@ -28,11 +22,7 @@ export function readLines(file: string): readonly string[] {
 
 /** The target of a link. */
 export function linkTarget(link: string): string | undefined {
-  try {
-    return readlinkSync(link);
-  } catch {
-    return undefined;
-  }
+  return tryRead(() => readlinkSync(link));
 }
 
 /** Lists the IDs of all processes on this host. */

@@ -1,8 +1,10 @@
 /** Finds the LUNs below this host's shared filesystems in /sys. Sends no I/O to them. */
+
 import { realpathSync } from 'node:fs';
 import { basename } from 'node:path';
 import { hostPaths } from '../../src/host-paths.ts';
 import { linkTarget, listFolder, readText } from '../../src/proc.ts';
+import { tryRead } from '../../src/try-read.ts';
 import { clusterFilesystems } from '../filesystems.ts';
 
 /** A path to a LUN. */
@@ -30,12 +32,8 @@ export function mountedLuns(): readonly MountedLun[] {
 
 /** Finds the disks below a device such as `253:3`, through multipath and other devices of device-mapper. */
 function disksBelow(device: string): readonly ScsiDisk[] {
-  let top: string;
-  try {
-    top = basename(realpathSync(`${hostPaths.sys}/dev/block/${device}`));
-  } catch {
-    return [];
-  }
+  const top = tryRead(() => basename(realpathSync(`${hostPaths.sys}/dev/block/${device}`)));
+  if (top === undefined) return [];
   const below = (name: string): readonly string[] => {
     const slaves = listFolder(`${hostPaths.sys}/block/${name}/slaves`);
     return slaves.length === 0 ? [name] : slaves.flatMap(below);

@@ -7,6 +7,7 @@
  * The record only states an intention. The kernel knows if the image is active: by a bound device, a process
  * or a held lock. A record that disagrees with the kernel is dropped.
  */
+
 import { hash } from 'node:crypto';
 import {
   closeSync,
@@ -27,6 +28,7 @@ import { lock, tryLock } from '../../src/locks/flock.ts';
 import { makeHostFolder } from '../../src/own-folder.ts';
 import { listFolder } from '../../src/proc.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
+import { tryRead } from '../../src/try-read.ts';
 import type { FileUri } from './file-uri.ts';
 import { indexRecord, unindexRecord } from './record-index.ts';
 
@@ -173,12 +175,8 @@ export function isAnyCallAtWork(): boolean {
 
 /** Whether a call is at work on one image. */
 export function isCallAtWork(key: string): boolean {
-  let fd: number;
-  try {
-    fd = openSync(join(recordsFolder(), key, 'lock'), 'r');
-  } catch {
-    return false;
-  }
+  const fd = tryRead(() => openSync(join(recordsFolder(), key, 'lock'), 'r'));
+  if (fd === undefined) return false;
   try {
     return !tryLock(fd, 'shared');
   } finally {
@@ -245,12 +243,8 @@ function openLockFile(file: string): number | undefined {
 }
 
 function readRecord<R extends ActivationRecord>(file: string, isOurs: RecordGuard<R>): R | undefined {
-  try {
-    const record: unknown = JSON.parse(readFileSync(file, 'utf8'));
-    return isRecord(record) && isOurs(record) ? record : undefined;
-  } catch {
-    return undefined;
-  }
+  const record = tryRead((): unknown => JSON.parse(readFileSync(file, 'utf8')));
+  return isRecord(record) && isOurs(record) ? record : undefined;
 }
 
 function isRecord(value: unknown): value is ActivationRecord {

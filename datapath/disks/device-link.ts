@@ -6,9 +6,11 @@
  * The path begins with `/dev/`, because xapi removes that prefix for disks of dom0 and adds it again later
  * (xapi_vbd.ml and sm_fs_ops.ml of xen-api).
  */
+
 import { mkdirSync, readlinkSync, renameSync, rmdirSync, rmSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { hostPaths } from '../../src/host-paths.ts';
+import { tryRead } from '../../src/try-read.ts';
 import type { Implementation } from './driver.ts';
 
 const folder = '/dev/gfs2-sr';
@@ -58,9 +60,5 @@ export function removeDeviceLink(key: string): void {
 }
 
 function target(link: string): string | undefined {
-  try {
-    return readlinkSync(link);
-  } catch {
-    return undefined;
-  }
+  return tryRead(() => readlinkSync(link));
 }

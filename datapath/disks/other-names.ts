@@ -5,9 +5,11 @@
  *
  * Without this search, such a disk would keep running although the call answers success.
  */
+
 import { type BigIntStats, statSync } from 'node:fs';
 import { basename } from 'node:path';
 import { waitsFor } from '../../src/call/deadline.ts';
+import { tryRead } from '../../src/try-read.ts';
 import { type ActivationRecord, diskKey, isRecorded, listRecords } from './activation-state.ts';
 import type { Disk, DiskDriver } from './driver.ts';
 import { keysOfImage } from './record-index.ts';
@@ -55,9 +57,5 @@ function isSameFile(path: string, other: string): boolean {
 
 function statImage(path: string): BigIntStats | undefined {
   waitsFor(`the storage of the image ${path}`);
-  try {
-    return statSync(path, { bigint: true });
-  } catch {
-    return undefined;
-  }
+  return tryRead(() => statSync(path, { bigint: true }));
 }

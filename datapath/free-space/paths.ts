@@ -8,12 +8,14 @@
  *   told     written when there is a new disk, so that the watcher sees the disk at once
  *   log      the output of the watcher, which is empty unless it failed
  */
+
 import { closeSync, fstatSync, openSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { hostPaths } from '../../src/host-paths.ts';
 import { tryLock } from '../../src/locks/flock.ts';
 import { makeHostFolder } from '../../src/own-folder.ts';
 import { processState, readText } from '../../src/proc.ts';
+import { tryRead } from '../../src/try-read.ts';
 
 export interface WatchPaths {
   readonly folder: string;
@@ -52,12 +54,8 @@ export function isCurrentFile(fd: number, file: string): boolean {
  * but it does nothing any more.
  */
 export function isFreeSpaceWatched(): boolean {
-  let fd: number;
-  try {
-    fd = openSync(watchPaths().watcher, 'r');
-  } catch {
-    return false;
-  }
+  const fd = tryRead(() => openSync(watchPaths().watcher, 'r'));
+  if (fd === undefined) return false;
   try {
     if (tryLock(fd, 'shared')) return false;
     const pid = Number(readText(watchPaths().watcher));

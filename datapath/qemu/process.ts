@@ -4,6 +4,7 @@
  *
  * It inherits the locks, and keeps them for its whole life, even if the call that started it dies.
  */
+
 import { closeSync, constants, existsSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isPreallocated } from '../../formats/raw/preallocation.ts';
@@ -14,6 +15,7 @@ import { mountOf } from '../../src/mounts.ts';
 import { makeHostFolder } from '../../src/own-folder.ts';
 import { spareFromOomKiller } from '../../src/proc.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
+import { tryRead } from '../../src/try-read.ts';
 import { type CacheShare, cacheOf, cacheOfReader, writeShare } from '../disks/cache-budget.ts';
 import { flushFailed } from '../disks/flush.ts';
 import { type ProcessPaths, processPaths } from '../disks/paths.ts';
@@ -287,10 +289,7 @@ export async function endProcess(key: string, pid: number, path: string, timeout
 }
 
 function canOpen(path: string, how: number): boolean {
-  try {
-    closeSync(openSync(path, how | constants.O_NOFOLLOW));
-    return true;
-  } catch {
-    return false;
-  }
+  const fd = tryRead(() => openSync(path, how | constants.O_NOFOLLOW));
+  if (fd !== undefined) closeSync(fd);
+  return fd !== undefined;
 }

@@ -4,6 +4,7 @@ import { waitsFor } from '../../src/call/deadline.ts';
 import { faultPoint } from '../../src/fault-point.ts';
 import { linkTarget, readText } from '../../src/proc.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
+import { tryRead } from '../../src/try-read.ts';
 import { waitUntil } from '../../src/wait.ts';
 import { describeHolders, findHolders } from '../block-device/holders.ts';
 import { type ActivationRecord, type ActivationState, listRecords } from '../disks/activation-state.ts';
@@ -104,7 +105,7 @@ async function start(activation: Activation, state: ActivationState<BlockRecord>
 
 /** Finds a device by its path, which may be a link; undefined if there is none. */
 export function findDevice(path: string): BlockDevice | undefined {
-  try {
+  return tryRead(() => {
     const node = realpathSync(path);
     const status = statSync(node);
     if (!status.isBlockDevice()) return undefined;
@@ -113,9 +114,7 @@ export function findDevice(path: string): BlockDevice | undefined {
     const minor = (status.rdev & 0xff) | ((status.rdev >>> 12) & ~0xff);
     const number = `${major}:${minor}`;
     return { number, node, name: deviceName(number) ?? basename(node) };
-  } catch {
-    return undefined;
-  }
+  });
 }
 
 /** The kernel's name of a device by its `major:minor`; undefined if it does not exist. */

@@ -1,7 +1,9 @@
 /** Reads chains of images: from an image through its parents to the root, as the headers name them. */
+
 import { lstatSync, realpathSync } from 'node:fs';
 import { basename, dirname, extname, resolve } from 'node:path';
 import { PluginError } from '../../src/smapi/errors.ts';
+import { tryRead } from '../../src/try-read.ts';
 import { isUuid } from '../../src/uuid.ts';
 import { type Backing, formatDriver, type ImageFormat, isImageFormat } from '../index.ts';
 
@@ -92,11 +94,7 @@ function parentOf(
 /** Compares two folders. Their paths may differ because of links. */
 function isSameFolder(one: string, other: string): boolean {
   if (one === other) return true;
-  try {
-    return realpathSync(one) === realpathSync(other);
-  } catch {
-    return false;
-  }
+  return tryRead(() => realpathSync(one) === realpathSync(other)) ?? false;
 }
 
 /** The format by the extension of the file's name. The content is no evidence, because a guest may have written it. */

@@ -1,8 +1,10 @@
 /** Finds the user of an image, for the error of a process that cannot lock it. */
+
 import { closeSync, constants, openSync } from 'node:fs';
 import { hostUuid } from '../../src/host-uuid.ts';
 import { findImageHolder, type ImageHolder } from '../../src/locks/image-holder.ts';
 import { listProcesses, openFiles, programName } from '../../src/proc.ts';
+import { tryRead } from '../../src/try-read.ts';
 import { isLocked, readText } from './lock-file.ts';
 import { diskFile, type SrImage } from './places.ts';
 import { listReaders } from './use.ts';
@@ -23,12 +25,8 @@ export function findUser(image: SrImage): ImageHolder {
 }
 
 function findByFile(file: string): ImageHolder | undefined {
-  let fd: number;
-  try {
-    fd = openSync(file, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK);
-  } catch {
-    return undefined;
-  }
+  const fd = tryRead(() => openSync(file, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK));
+  if (fd === undefined) return undefined;
   try {
     return findImageHolder(fd, file);
   } finally {

@@ -1,6 +1,8 @@
 /** Tells the disks inside or beside one host from the LUNs of an array. */
+
 import { realpathSync } from 'node:fs';
 import { hostPaths } from '../../src/host-paths.ts';
+import { tryRead } from '../../src/try-read.ts';
 import { type Disk, readDiskStrings, readSysText } from './sysfs.ts';
 
 /** The drivers of RAID controllers. */
@@ -24,9 +26,7 @@ export function describeLocal(paths: readonly [Disk, ...Disk[]]): string | undef
 
 /** The way from the host's buses to a disk; empty if the disk has just disappeared. */
 function placeOf({ name }: Disk): string {
-  try {
-    return realpathSync(`${hostPaths.sys}/block/${name}/device`).replace(/^.*\/devices\//, '/');
-  } catch {
-    return '';
-  }
+  return (
+    tryRead(() => realpathSync(`${hostPaths.sys}/block/${name}/device`).replace(/^.*\/devices\//, '/')) ?? ''
+  );
 }

@@ -1,7 +1,9 @@
 /** Reads disks and the devices on top of them from /sys. */
+
 import { readdirSync, readFileSync, readlinkSync, realpathSync, statSync } from 'node:fs';
 import { basename } from 'node:path';
 import { hostPaths } from '../../src/host-paths.ts';
+import { tryRead } from '../../src/try-read.ts';
 
 /** A SCSI disk in /sys. */
 export interface Disk {
@@ -32,12 +34,10 @@ export function readAllDisks(): readonly Disk[] {
 
 /** The SCSI address of a block device; undefined if it is not a SCSI device, or no longer exists. */
 function scsiAddressOf(name: string): string | undefined {
-  try {
+  return tryRead(() => {
     const device = basename(readlinkSync(`${hostPaths.sys}/block/${name}/device`));
     return /^\d+(:\d+){3}$/.test(device) ? device : undefined;
-  } catch {
-    return undefined;
-  }
+  });
 }
 
 /** The kernel's state of a disk. */
@@ -148,11 +148,7 @@ export function readMaps(): readonly MapAttributes[] {
  * exist.
  */
 export function deviceName(path: string): string | undefined {
-  try {
-    return basename(realpathSync(path));
-  } catch {
-    return undefined;
-  }
+  return tryRead(() => basename(realpathSync(path)));
 }
 
 /** The text of a file in /sys; empty if there is no such file. */
@@ -162,18 +158,10 @@ export function readSysText(file: string): string {
 
 // Treats an unreadable file as missing, because devices may disappear at any time.
 function read(file: string): Buffer | undefined {
-  try {
-    return readFileSync(`${hostPaths.sys}/${file}`);
-  } catch {
-    return undefined;
-  }
+  return tryRead(() => readFileSync(`${hostPaths.sys}/${file}`));
 }
 
 /** The names in a folder of /sys; none if there is no such folder. */
 export function listSys(folder: string): readonly string[] {
-  try {
-    return readdirSync(`${hostPaths.sys}/${folder}`);
-  } catch {
-    return [];
-  }
+  return tryRead(() => readdirSync(`${hostPaths.sys}/${folder}`)) ?? [];
 }

@@ -4,6 +4,7 @@
  * iscsiadm creates and removes the records, because it keeps an index of them. This module writes their
  * fields, because iscsiadm accepts a secret only as an argument, which every process of this host can read.
  */
+
 import {
   chmodSync,
   closeSync,
@@ -18,6 +19,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { PluginError } from '../../src/smapi/errors.ts';
+import { tryRead } from '../../src/try-read.ts';
 import { run } from '../disks/host-command.ts';
 import type { KernelTarget, TargetPortal } from './model.ts';
 import { editRecord, fieldsFor, fieldsForSharing, isOurs } from './record-text.ts';
@@ -157,17 +159,9 @@ function isFolder(path: string): boolean {
 }
 
 function read(file: string): string | undefined {
-  try {
-    return readFileSync(file, 'utf8');
-  } catch {
-    return undefined;
-  }
+  return tryRead(() => readFileSync(file, 'utf8'));
 }
 
 function list(folder: string): readonly string[] {
-  try {
-    return readdirSync(folder);
-  } catch {
-    return [];
-  }
+  return tryRead(() => readdirSync(folder)) ?? [];
 }

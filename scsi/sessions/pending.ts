@@ -1,5 +1,5 @@
 /** Finds logins that are still pending in iscsid. Their call may have died or given up. */
-import { readdirSync, readFileSync } from 'node:fs';
+import { listProcesses, readText } from '../../src/proc.ts';
 import { waitUntil } from '../../src/wait.ts';
 
 /**
@@ -15,22 +15,12 @@ export async function waitForLogins(iqns: readonly string[], timeout: number): P
 /** Whether a process of this host is logging in to any of some targets. */
 export function isLoggingIn(iqns: readonly string[]): boolean {
   const names = new Set(iqns.map((iqn) => iqn.toLowerCase()));
-  return readdirSync('/proc')
-    .filter((entry) => /^\d+$/.test(entry))
-    .map(readArguments)
+  return listProcesses()
+    .map((pid) => readText(`/proc/${pid}/cmdline`)?.split('\0') ?? [])
     .some(
       ([program = '', ...args]) =>
         /(^|\/)iscsiadm$/.test(program) &&
         args.includes('--login') &&
         args.some((arg) => names.has(arg.toLowerCase())),
     );
-}
-
-// Returns nothing for a process that has just ended.
-function readArguments(pid: string): readonly string[] {
-  try {
-    return readFileSync(`/proc/${pid}/cmdline`, 'latin1').split('\0');
-  } catch {
-    return [];
-  }
 }

@@ -1,7 +1,9 @@
 /** Reads the kernel's iSCSI sessions and their disks from /sys. */
+
 import { realpathSync } from 'node:fs';
 import { basename, dirname } from 'node:path';
 import { hostPaths } from '../../src/host-paths.ts';
+import { tryRead } from '../../src/try-read.ts';
 import { type Disk, listSys, readSysText } from '../disks/sysfs.ts';
 
 /** The raw values of /sys/class/iscsi_session and /sys/class/iscsi_connection. */
@@ -53,12 +55,10 @@ export function readDisks(session: number): readonly Disk[] {
 
 /** The file that starts a scan for new LUNs of a session; undefined if the session has ended. */
 export function scanFile(session: number): string | undefined {
-  try {
+  return tryRead(() => {
     const device = realpathSync(`${hostPaths.sys}/class/iscsi_session/session${session}/device`);
     return `${hostPaths.sys}/class/scsi_host/${basename(dirname(device))}/scan`;
-  } catch {
-    return undefined;
-  }
+  });
 }
 
 /** Whether the kernel supports iSCSI over TCP. */

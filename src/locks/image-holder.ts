@@ -2,10 +2,12 @@
  * Finds the user of an image, for messages to callers that cannot use it. An image is locked by a flock(2) on
  * the image itself.
  */
+
 import { realpathSync } from 'node:fs';
 import { hostUuid } from '../host-uuid.ts';
 import { posix } from '../posix/index.ts';
 import { listProcesses, openFiles, programName } from '../proc.ts';
+import { tryRead } from '../try-read.ts';
 import { localLocks } from './holder.ts';
 
 /** The extended attribute with the host that activated an image last. It is only for messages. */
@@ -45,9 +47,5 @@ export function recordImageHolder(fd: number): void {
 }
 
 function hasOpen(pid: number, path: string): boolean {
-  try {
-    return openFiles(pid).includes(realpathSync(path));
-  } catch {
-    return false;
-  }
+  return tryRead(() => openFiles(pid).includes(realpathSync(path))) ?? false;
 }

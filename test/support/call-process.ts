@@ -15,6 +15,7 @@ import type { posix } from '../../src/posix/index.ts';
 import { tellEndOfCall, untilEndOfCall } from '../../src/standby/end-of-call.ts';
 import { Program } from '../../src/standby/program.ts';
 import { Traces } from '../../src/standby/traces.ts';
+import { failRead } from './failing-read.ts';
 
 /** What to run, and the files that are its standard streams. */
 export interface Request {
@@ -59,8 +60,10 @@ async function run({ bundle, words, environment, input, output, errors }: Reques
   process.argv = [process.execPath, bundle, ...words];
   takeEnvironment({ ...environment, GFS2_SR_ANSWER: String(answer) });
   const ended = untilEndOfCall();
+  const restoreReads = failRead();
   program.run();
   const exitCode = await ended;
+  restoreReads();
   const nothing = openSync('/dev/null', 'r+');
   native.takeStreams(nothing, nothing);
   for (const descriptor of [read, answer, log, nothing]) closeSync(descriptor);

@@ -1,7 +1,9 @@
 /** The space that running copies and merges of all hosts still need. Each notes that on the file that it writes. */
+
 import { listMerges } from '../../formats/locks/index.ts';
 import { sumOf } from '../../formats/tools/data-size.ts';
 import { posix } from '../../src/posix/index.ts';
+import { tryRead } from '../../src/try-read.ts';
 import { findImage } from '../catalog/images.ts';
 import { type Intent, listIntents } from '../catalog/intents.ts';
 import type { CatalogReader } from '../catalog/locked.ts';
@@ -36,9 +38,5 @@ function readReserved(folder: string, image: Intent): number {
 
 /** The file of an intent may be missing. */
 function withImage<T>(folder: string, image: Intent, use: (fd: number) => T): T | undefined {
-  try {
-    return withFile(imageFile(folder, image), use);
-  } catch {
-    return undefined;
-  }
+  return tryRead(() => withFile(imageFile(folder, image), use));
 }

@@ -1,8 +1,10 @@
 /** Records of long operations on this host. Each is a file below /run. */
-import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+
+import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { removeFile, writeFileAtomically } from '../../src/atomic-file.ts';
 import { hostPaths } from '../../src/host-paths.ts';
 import { makeHostFolder } from '../../src/own-folder.ts';
+import { readText } from '../../src/proc.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
 import { type Task, task } from '../../src/smapi/interface.ts';
 import { formatJson, parseJson } from '../../src/smapi/json.ts';
@@ -105,22 +107,13 @@ export function requestCancel(id: string): void {
 
 /** Whether a cancellation of the task was requested. */
 export function isCancelRequested(id: string): boolean {
-  try {
-    readFileSync(cancelFile(id));
-    return true;
-  } catch {
-    return false;
-  }
+  return existsSync(cancelFile(id));
 }
 
 /** Reads the start time of a process in ticks since boot; see proc(5). Undefined if there is no such process. */
 export function startOf(pid: number): string | undefined {
-  try {
-    const stat = readFileSync(`/proc/${pid}/stat`, 'utf8');
-    // The start time is the 20th field after the process name. The name is in parentheses, and may contain any
-    // character.
-    return stat.slice(stat.lastIndexOf(')') + 2).split(' ')[19];
-  } catch {
-    return undefined;
-  }
+  const stat = readText(`/proc/${pid}/stat`);
+  // The start time is the 20th field after the process name. The name is in parentheses, and may contain any
+  // character.
+  return stat?.slice(stat.lastIndexOf(')') + 2).split(' ')[19];
 }
