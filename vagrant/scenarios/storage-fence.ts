@@ -24,7 +24,7 @@ export const storageFence: Scenario = {
     const { hosts, host, step, afterwards, vagrant } = stage;
     await step('a cluster without a fencing device', () => formCluster(hosts, 'storage'));
     afterwards(() => formCluster(hosts, 'power'));
-    const sr = await temporarySr(stage, host(1), lun, 'the SR of scenario q');
+    const sr = await temporarySr(stage, host(1), lun, 'the SR of scenario q', chooseFormat());
     const losses: Loss[] = [];
     if (hosts.length > 2) await loseEachOther(stage, sr);
     for (const fault of faults) losses.push(await loseHost(stage, sr, fault));
@@ -41,6 +41,12 @@ export const storageFence: Scenario = {
     await step(`all losses, of ${hosts.length} hosts`, async () => describeLosses(losses));
   },
 };
+
+function chooseFormat(): 'raw' | 'qcow2' | 'fast' {
+  const format = process.env.LAB_FORMAT ?? 'raw';
+  if (format === 'raw' || format === 'qcow2' || format === 'fast') return format;
+  throw new Error(`LAB_FORMAT is "${format}", and not raw, qcow2 or fast.`);
+}
 
 /** Has the last host leave while the first one writes, which also takes the SR into use anew meanwhile. */
 async function shutDown(hosts: readonly Host[], sr: Sr): Promise<string> {
