@@ -1,4 +1,4 @@
-/** Calls on a host whose reads fail. A call may fail then, but it must not take the error for a missing file. */
+/** Tests calls whose reads fail. Such a call may fail, but it must not treat an unreadable file as missing. */
 import { execFileSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { basename, join } from 'node:path';
