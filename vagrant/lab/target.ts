@@ -221,6 +221,21 @@ export class IscsiTarget {
       });
   }
 
+  /**
+   * Delays the writes that contain some bytes, by dropping their packets.
+   *
+   * @param hex the bytes.
+   */
+  async holdWrites(hex: string): Promise<HeldWrites> {
+    const rule = `INPUT -p tcp --dport 3260 -m string --algo kmp --hex-string |${hex}| -j DROP`.split(' ');
+    await this.#machine.exec(['iptables', '--insert', ...rule]);
+    const wait = 'until iptables --list INPUT 1 -nvx | grep -q "^ *[1-9]"; do sleep 0.1; done';
+    return {
+      untilFirst: async () => void (await this.#machine.exec(['sh', '-c', wait], { timeout: 60_000 })),
+      [Symbol.asyncDispose]: async () => void (await this.#machine.exec(['iptables', '--delete', ...rule])),
+    };
+  }
+
   /** Returns the operation codes of the SCSI commands that one host sends during `work`. */
   async commandsOf(host: string, work: () => Promise<void>): Promise<readonly number[]> {
     const tracing = (script: string) =>
@@ -294,6 +309,12 @@ interface TargetFile {
   readonly path: string;
   readonly mode?: string;
   readonly content: string;
+}
+
+/** Writes that cannot reach the target. Disposing of this lets them pass. */
+export interface HeldWrites extends AsyncDisposable {
+  /** Waits until a write is held. */
+  untilFirst(): Promise<void>;
 }
 
 /** Counters of writes to a LUN. */

@@ -7,13 +7,26 @@ import type { Volume } from './support/smapi.ts';
 import { activate, attachAfterBoot, attachSr, type Sr } from './support/sr.ts';
 import { createVolume, temporarySr } from './support/temporary-sr.ts';
 
-/** Each kind of disk has an SR of its own, because gfs2 withdraws after the first refusal. */
-const luns = { qcow2: 1, raw: 2, fast: 20 } as const;
-type Kind = keyof typeof luns;
+/** The first bytes of the block that ends an entry of gfs2's journal: GFS2_MAGIC and GFS2_METATYPE_LH. */
+const logHeader = '0116197000000008';
+
+/** A kind of disk, and the moment from which the array refuses its host. */
+interface Plan {
+  readonly kind: 'qcow2' | 'raw' | 'fast';
+  readonly from: 'the flush' | "the journal's last block";
+  /** Each has an SR of its own, because gfs2 withdraws after the first refusal. */
+  readonly lun: number;
+}
+
+const plans: readonly Plan[] = [
+  { kind: 'raw', from: "the journal's last block", lun: 300 },
+  { kind: 'qcow2', from: 'the flush', lun: 1 },
+  { kind: 'raw', from: 'the flush', lun: 2 },
+  { kind: 'fast', from: 'the flush', lun: 20 },
+];
 
 /** A disk that runs on the second host. */
-interface Trial {
-  readonly kind: Kind;
+interface Trial extends Plan {
   readonly sr: Sr;
   readonly volume: Volume;
   readonly device: string;
@@ -32,15 +45,12 @@ export const refusedFlush: Scenario = {
     // With power fencing, no monitor watches reservations. So none resets the host before its flush.
     await stage.haveCluster();
     const trials: Trial[] = [];
-    for (const kind of Object.keys(luns) as Kind[]) trials.push(await prepare(stage, kind));
-    const acknowledged = new Set<Kind>();
-    for (const { kind, device, paths } of trials) {
-      await step(`a ${kind} disk`, async () => {
-        await write(fenced, device, 1, 'direct,dsync');
-        await write(fenced, device, 9, 'direct');
-        await persist(heir, paths.slice(0, 1), '--reserve --param-rk=1 --prout-type=5');
-        const answer = await flush(fenced, device);
-        if (answer === 'succeeds') acknowledged.add(kind);
+    for (const plan of plans) trials.push(await prepare(stage, plan));
+    const acknowledged = new Set<Trial>();
+    for (const trial of trials) {
+      await step(`a ${trial.kind} disk is refused from ${trial.from} on`, async () => {
+        const answer = await refuse(stage, trial);
+        if (answer === 'succeeds') acknowledged.add(trial);
         return `the flush ${answer}`;
       });
     }
@@ -52,12 +62,12 @@ export const refusedFlush: Scenario = {
       for (const { sr } of trials) await attachAfterBoot(fenced, sr);
       return 'it has its SRs again';
     });
-    for (const { kind, volume } of trials) {
-      await step(`the ${kind} disk on ${heir.name}`, async () => {
-        const { device, deactivate } = await activate(heir, volume);
+    for (const trial of trials) {
+      await step(`the ${trial.kind} disk of LUN ${trial.lun} on ${heir.name}`, async () => {
+        const { device, deactivate } = await activate(heir, trial.volume);
         const [hasFirst, hasLast] = [await has(heir, device, 1), await has(heir, device, 9)];
         await deactivate();
-        assert(hasFirst && (hasLast || !acknowledged.has(kind)), 'an acknowledged block is lost');
+        assert(hasFirst && (hasLast || !acknowledged.has(trial)), 'an acknowledged block is lost');
         return hasLast ? 'both blocks are there' : 'only the block without an acknowledgement is missing';
       });
     }
@@ -65,10 +75,11 @@ export const refusedFlush: Scenario = {
   },
 };
 
-async function prepare(stage: Stage, kind: Kind): Promise<Trial> {
+async function prepare(stage: Stage, plan: Plan): Promise<Trial> {
   const { host, target } = stage;
-  const lun = await target.lun({ target: 'pool', number: luns[kind] });
-  const sr = await temporarySr(stage, host(1), lun, kind, kind);
+  const { kind } = plan;
+  const lun = await target.lun({ target: 'pool', number: plan.lun });
+  const sr = await temporarySr(stage, host(1), lun, `${kind}-${plan.lun}`, kind);
   await attachSr([host(1), host(2)], sr);
   // The array would refuse a flush of its cache. Without a cache, only gfs2 can report the refusal.
   await host(2).sh(
@@ -79,18 +90,37 @@ async function prepare(stage: Stage, kind: Kind): Promise<Trial> {
   const { device } = await activate(host(2), volume);
   const paths = await host(1).paths(scsiId(lun));
   await persist(host(1), paths, '--register --param-sark=1');
-  return { kind, sr, volume, device, paths };
+  return { ...plan, sr, volume, device, paths };
+}
+
+/** Writes two blocks, and lets the array refuse the host during the second one. Returns what happens to its flush. */
+async function refuse({ host, target }: Stage, { from, device, paths }: Trial): Promise<string> {
+  const reserve = () => persist(host(1), paths.slice(0, 1), '--reserve --param-rk=1 --prout-type=5');
+  await host(2).sh(`${write(1)} && sync "$1"`, [device]);
+  if (from === 'the flush') {
+    await host(2).sh(write(9), [device]);
+    await reserve();
+    return await answerOf(host(2), 'sync "$1"', device);
+  }
+  // No other SR may write to its journal meanwhile. This would hang after a withdrawal, so this trial is the first.
+  await host(2).sh('sync');
+  let answer: Promise<string>;
+  {
+    await using held = await target.holdWrites(logHeader);
+    answer = answerOf(host(2), `${write(9)} && sync "$1"`, device);
+    await held.untilFirst();
+    await reserve();
+  }
+  return await answer;
 }
 
 async function persist(host: Host, paths: readonly string[], action: string): Promise<void> {
   await host.sh(`for path; do sg_persist --out ${action} "/dev/$path" || exit; done`, paths);
 }
 
-async function write(host: Host, device: string, mebibyte: number, flags: string): Promise<void> {
-  await host.sh(
-    `echo written | dd of="$1" bs=4096 seek=${mebibyte * 256} conv=sync oflag=${flags} status=none`,
-    [device],
-  );
+/** The command that writes a block to the device `$1`. */
+function write(mebibyte: number): string {
+  return `echo written | dd of="$1" bs=4096 seek=${mebibyte * 256} conv=sync oflag=direct status=none`;
 }
 
 async function has(host: Host, device: string, mebibyte: number): Promise<boolean> {
@@ -101,11 +131,11 @@ async function has(host: Host, device: string, mebibyte: number): Promise<boolea
 }
 
 /** A flush that hangs cannot be killed, so it runs in the background. A fenced host is reset long before this gives up. */
-async function flush(host: Host, device: string): Promise<string> {
+async function answerOf(host: Host, flush: string, device: string): Promise<string> {
   const script = [
     'answer=$(mktemp)',
-    '(sync "$1" && echo succeeds || echo fails) >"$answer" 2>/dev/null </dev/null &',
-    'for second in $(seq 20); do [ -s "$answer" ] || sleep 1; done',
+    `(${flush} && echo succeeds || echo fails) >"$answer" 2>/dev/null </dev/null &`,
+    'for second in $(seq 40); do [ -s "$answer" ] || sleep 1; done',
     'cat "$answer"',
   ].join('\n');
   return (await host.sh(script, [device])).trim() || 'hangs';
