@@ -5,7 +5,7 @@
     {
       "target_name": "all_addons",
       "type": "none",
-      "dependencies": ["native/binding.gyp:iscsi_initiator", "posix", "loop", "group", "relay", "bound-command", "scsi-command", "follow-kernel-log", "ha-script", "start", "take-connection", "wait_for_space", "flush_lun", "keep_label", "kill_only_when_sure"]
+      "dependencies": ["native/binding.gyp:iscsi_initiator", "posix", "loop", "group", "relay", "bound-command", "scsi-command", "follow-kernel-log", "ha-script", "start", "take-connection", "check-flushes", "wait_for_space", "flush_lun", "keep_label", "kill_only_when_sure"]
     },
     {
       "target_name": "posix",
@@ -60,6 +60,13 @@
       "target_name": "take-connection",
       "type": "executable",
       "sources": ["datapath/nbd/take-connection.cc"],
+      "cflags": ["-Wall", "-Wextra", "-Werror", "-Os"],
+      "ldflags": ["-static", "-s"]
+    },
+    {
+      "target_name": "check-flushes",
+      "type": "executable",
+      "sources": ["datapath/loop/check-flushes.cc"],
       "cflags": ["-Wall", "-Wextra", "-Werror", "-Os"],
       "ldflags": ["-static", "-s"]
     },

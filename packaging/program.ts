@@ -47,7 +47,13 @@ export function copyParts(bundles: string, program: string): void {
   for (const file of [...addons, ...preloaded]) copyFileSync(file, join(program, basename(file)));
   copyFileSync(join(root, 'LICENSE'), join(program, 'LICENSE'));
   writeFileSync(join(program, 'version'), `${packageVersion}\n`);
-  for (const name of ['bound-command', 'scsi-command', 'follow-kernel-log', 'take-connection']) {
+  for (const name of [
+    'bound-command',
+    'check-flushes',
+    'scsi-command',
+    'follow-kernel-log',
+    'take-connection',
+  ]) {
     copyExecutable(join(root, 'build/Release', name), join(program, name));
   }
 }

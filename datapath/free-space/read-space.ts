@@ -1,8 +1,8 @@
 /** Reads the free space of filesystems. A filesystem that hangs blocks only its own reader. */
 import { statfs, writeFile } from 'node:fs/promises';
 import { arraySpaceOf } from '../../src/array-space.ts';
+import { gfs2File } from '../../src/gfs2-sysfs.ts';
 import { mountOf } from '../../src/mounts.ts';
-import { listFolder, readText } from '../../src/proc.ts';
 import { limitToArray, type Space } from './thresholds.ts';
 
 /** Milliseconds between two exchanges of allocation counts with the other hosts. */
@@ -37,10 +37,6 @@ export function freeSpaceReader(folder: string): () => Promise<Space | undefined
  * fs/gfs2/sys.c of Linux).
  */
 async function syncAllocationCounts(folder: string): Promise<void> {
-  const mount = mountOf(folder);
-  if (mount?.type !== 'gfs2') return;
-  const table = listFolder('/sys/fs/gfs2').find(
-    (name) => readText(`/sys/fs/gfs2/${name}/id`) === mount.device,
-  );
-  if (table !== undefined) await writeFile(`/sys/fs/gfs2/${table}/statfs_sync`, '1\n');
+  const file = gfs2File(mountOf(folder), 'statfs_sync');
+  if (file !== undefined) await writeFile(file, '1\n');
 }

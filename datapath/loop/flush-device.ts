@@ -1,26 +1,37 @@
 /**
  * The way of a raw disk's flushes to the LUN. gfs2 flushes its device only with its journal, so the disk's map must do that. A map cannot
- * open a mounted device, but a loop device can. That one has no sectors, so it passes on nothing but flushes.
+ * open a mounted device, but a loop device can. That one has no sectors, so it passes on nothing but flushes. A sparse disk needs
+ * more: see checked-flushes.ts.
  */
 import { closeSync, openSync } from 'node:fs';
 import { basename } from 'node:path';
+import { isPreallocated } from '../../formats/raw/preallocation.ts';
+import { gfs2File } from '../../src/gfs2-sysfs.ts';
 import { type Mount, mountOf } from '../../src/mounts.ts';
 import { linkTarget, listFolder, readText } from '../../src/proc.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
 import { canCopyFlushes, type FlushDevice } from '../map/map.ts';
+import { hasNbdDevices } from '../nbd/device.ts';
+import { openCheckedFlushes, removeCheckedFlushes } from './checked-flushes.ts';
 import { loopPath, openLoop, takeFreeLoop } from './control.ts';
 import { loopIoctls, loopRequests } from './ioctls.ts';
 
 /**
- * Makes a flush device for an image. Undefined if its storage needs none, or if the host's maps cannot use one.
+ * Makes a flush device for the image of a loop device. Undefined if its storage needs none, or if the host's maps cannot use one.
  *
- * @throws as takeFreeLoop.
+ * @throws as takeFreeLoop and openCheckedFlushes.
  */
-export async function flushDeviceFor(image: string): Promise<(FlushDevice & Disposable) | undefined> {
+export async function flushDeviceFor(
+  image: string,
+  loop: number,
+): Promise<(FlushDevice & Disposable) | undefined> {
   const mount = mountOf(image);
-  if (mount?.type !== 'gfs2') return undefined;
+  const withdraw = gfs2File(mount, 'withdraw');
+  if (mount === undefined || withdraw === undefined || !(await canCopyFlushes())) return undefined;
+  if (!isPreallocated(image) && (await hasNbdDevices()))
+    return await openCheckedFlushes(image, withdraw, [loopPath(loop), nodeOf(mount)]);
   if (readText(`/sys/dev/block/${mount.device}/queue/write_cache`) === 'write through') return undefined;
-  return (await canCopyFlushes()) ? await openFlushDevice(nodeOf(mount)) : undefined;
+  return await openFlushDevice(nodeOf(mount));
 }
 
 /** Makes a flush device for a block device. It disappears with its last user, which is this process or a map. */
@@ -44,9 +55,10 @@ export async function openFlushDevice(node: string): Promise<FlushDevice & Dispo
 /**
  * Removes the unused flush devices of a mount. Before Linux 5.8, a call that dies between the two steps of a bind leaves one.
  *
- * @throws PluginError `LoopFailed`.
+ * @throws PluginError `LoopFailed`, `NbdFailed`.
  */
 export function removeFlushDevices(mount: Pick<Mount, 'device'>): void {
+  removeCheckedFlushes();
   const node = nodeOf(mount);
   const isOrphaned = (name: string): boolean =>
     readText(`/sys/block/${name}/loop/backing_file`) === node &&

@@ -33,7 +33,7 @@ const hasLoopKeys = isBefore(5, 16);
  */
 export async function createLoopMap(map: string, bound: BoundLoop): Promise<void> {
   refuseDiscardsBelow(bound);
-  using flushes = await flushDeviceFor(bound.path);
+  using flushes = await flushDeviceFor(bound.path, bound.loop);
   await createMap(map, { ...asLower(bound), flushes }, false);
   refuseDiscardsAbove(bound);
 }
@@ -41,7 +41,7 @@ export async function createLoopMap(map: string, bound: BoundLoop): Promise<void
 /** Leads a map to a loop device with its present size, and resumes the map. Safe to repeat. */
 export async function leadToLoop(map: string, bound: BoundLoop): Promise<void> {
   refuseDiscardsBelow(bound);
-  using flushes = await flushDeviceFor(bound.path);
+  using flushes = await flushDeviceFor(bound.path, bound.loop);
   await loadMap(map, { ...asLower(bound), flushes });
   await resumeMap(map);
   refuseDiscardsAbove(bound);
@@ -53,11 +53,12 @@ export function findLoopMap(loop: number): FoundMap | undefined {
   return map !== undefined && sizeOf(map.node) > 0 ? map : undefined;
 }
 
-/** Whether a disk's flushes reach the LUN after its data. Without direct I/O, both travel at the same time. */
+/** Whether a disk's flushes reach the LUN after its data. Without direct I/O, a loop device gets both at the same time. */
 export function flushesLun(loop: number): boolean {
   const map = findLoopMap(loop);
-  if (map === undefined || readText(`/sys/block/loop${loop}/loop/dio`) !== '1') return false;
-  return devicesBelow(map.name, map.node).some((name) => name.startsWith('loop') && sizeOf(name) === 0);
+  const device = map && devicesBelow(map.name, map.node).find((name) => sizeOf(name) === 0);
+  if (device === undefined) return false;
+  return device.startsWith('nbd') || readText(`/sys/block/loop${loop}/loop/dio`) === '1';
 }
 
 /** The bytes of a device such as `loop3`. */

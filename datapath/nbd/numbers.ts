@@ -123,6 +123,11 @@ export function releaseNumber(number: number, socket: string): void {
   if (hasClaimed(number, socket) === true) rmSync(claimFile(number), { force: true });
 }
 
+/** The claimed numbers, each with the socket that it was claimed for. */
+export function listClaims(): readonly (readonly [number, string])[] {
+  return listFolder(claimsFolder()).map((name) => [Number(name), linkTarget(claimFile(Number(name))) ?? '']);
+}
+
 function claim(number: number, socket: string): boolean {
   try {
     symlinkSync(socket, claimFile(number));

@@ -4,6 +4,8 @@
  * before the process's own libraries.
  */
 import { flushLun, preload } from '../../src/commands/preload.ts';
+import { gfs2File } from '../../src/gfs2-sysfs.ts';
+import { mountOf } from '../../src/mounts.ts';
 import { openFiles } from '../../src/proc.ts';
 
 /** A process has this memory file open while any of its writes wait (waiting.cc). */
@@ -28,6 +30,12 @@ export function waitForSpace(mayFail?: string): Readonly<Record<string, string>>
  */
 export function releaseEarly(locks: number): Readonly<Record<string, string>> {
   return { GFS2_SR_LOCKS: String(locks) };
+}
+
+/** The environment variable that makes writes by native I/O fail once the gfs2 of an image has withdrawn; see native-io.cc. */
+export function checkWrites(image: string): Readonly<Record<string, string>> {
+  const withdraw = gfs2File(mountOf(image), 'withdraw');
+  return withdraw === undefined ? {} : { GFS2_SR_WITHDRAW: withdraw };
 }
 
 /** Whether writes of a process wait for space. */

@@ -5,10 +5,15 @@
 // them a ring of its own. In these two calls, it moves completed requests from the kernel's ring to its own.
 // It holds back writes that found no space, and submits them again.
 //
+// gfs2 reports success for a write into a hole although the array has refused the end of its journal entry. If
+// GFS2_SR_WITHDRAW names the file `withdraw` of that gfs2, such a write fails here.
+//
 // Both calls run in the thread that reads the ring, so the ring needs no lock.
 #include <errno.h>
+#include <fcntl.h>
 #include <linux/aio_abi.h>
 #include <stdint.h>
+#include <stdlib.h>
 #include <sys/mman.h>
 #include <sys/syscall.h>
 #include <sys/uio.h>
@@ -16,6 +21,7 @@
 
 #include <atomic>
 
+#include "../../src/posix/withdrawn.h"
 #include "own-wake-ups.h"
 #include "waiting.h"
 
@@ -41,6 +47,7 @@ struct Queue {
   Queue* next;
   std::atomic<Ring*> done;  // The kernel's ring; null after io_destroy.
   std::atomic<int> signal;  // The eventfd; -1 before the first request.
+  int withdraw;             // -1 if writes are not checked.
   // Writes that found no space, oldest first.
   iocb** kept;
   unsigned count;
@@ -78,10 +85,14 @@ int64_t LengthOf(const iocb& request) {
   return length;
 }
 
+bool IsWrite(const iocb& request) {
+  return request.aio_lio_opcode == IOCB_CMD_PWRITE || request.aio_lio_opcode == IOCB_CMD_PWRITEV;
+}
+
 // Whether a write found no space, or only enough for a part of its data.
 bool LacksSpace(const io_event& event) {
   const iocb& request = *reinterpret_cast<const iocb*>(event.obj);
-  if (request.aio_lio_opcode != IOCB_CMD_PWRITE && request.aio_lio_opcode != IOCB_CMD_PWRITEV) return false;
+  if (!IsWrite(request)) return false;
   if (event.res < 0) return IsOutOfSpace(static_cast<int>(-event.res));
   return event.res < LengthOf(request) && IsOutOfSpace(ENOSPC);
 }
@@ -117,6 +128,7 @@ void Collect(Queue& queue) {
   if (head == tail) return;
   // Start again at the beginning, so that the same few cache lines are used.
   if (to.head == to.tail) to.head = to.tail = 0;
+  const bool has_withdrawn = queue.withdraw >= 0 && HasWithdrawn(queue.withdraw);
   bool is_there_space = false;
   int descriptor = -1;
   while (head != tail) {
@@ -132,6 +144,7 @@ void Collect(Queue& queue) {
       descriptor = static_cast<int>(request->aio_fildes);
     } else {
       to.events[to.tail] = event;
+      if (has_withdrawn && IsWrite(*request)) to.events[to.tail].res = -EIO;
       to.tail = to.tail + 1 == to.size ? 0 : to.tail + 1;
     }
     head = head + 1 == from.size ? 0 : head + 1;
@@ -171,13 +184,17 @@ EXPORT int io_setup(int size, void** context) {
   const size_t events = done->size * sizeof(io_event);
   void* const memory = mmap(nullptr, sizeof(Queue) + events + done->size * sizeof(iocb*), PROT_READ | PROT_WRITE,
                             MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
-  if (memory == MAP_FAILED) {
+  const char* const state = getenv("GFS2_SR_WITHDRAW");
+  const int withdraw = memory == MAP_FAILED || state == nullptr ? -1 : open(state, O_RDONLY | O_CLOEXEC);
+  if (memory == MAP_FAILED || (state != nullptr && withdraw < 0)) {
+    const int error = errno;
     syscall(SYS_io_destroy, done);
-    return -ENOMEM;
+    return -error;
   }
   Queue* const queue = static_cast<Queue*>(memory);
   queue->done = done;
   queue->signal = -1;
+  queue->withdraw = withdraw;
   queue->kept = reinterpret_cast<iocb**>(static_cast<char*>(memory) + sizeof(Queue) + events);
   queue->ring = {done->id, done->size, 0, 0, kMagic, done->compat_features, 0, sizeof(Ring)};
   queue->next = queues;
@@ -200,6 +217,7 @@ EXPORT int io_destroy(void* context) {
   Queue* const queue = FindQueue(context);
   if (queue == nullptr) return Answer(syscall(SYS_io_destroy, context));
   queue->signal = -1;
+  if (queue->withdraw >= 0) close(queue->withdraw);
   return Answer(syscall(SYS_io_destroy, queue->done.exchange(nullptr)));
 }
 

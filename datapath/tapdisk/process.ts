@@ -16,7 +16,7 @@ import { tolerate } from '../disks/lossy.ts';
 import { findProcess, killProcess, waitForExit } from '../disks/process.ts';
 import { moveDiskToScope } from '../disks/scope.ts';
 import type { LockedChain } from '../images/chain.ts';
-import { waitForSpace } from '../preloaded/library.ts';
+import { checkWrites, waitForSpace } from '../preloaded/library.ts';
 import {
   minorOf,
   nbdSocket,
@@ -217,8 +217,8 @@ async function ask(
   const output = openSync(file, 'w', 0o600);
   const done = new AbortController();
   try {
-    // tapdisk inherits tap-ctl's environment.
-    const environment = waitForSpace();
+    // tapdisk inherits tap-ctl's environment. It gets no flushes, so each write is checked.
+    const environment = { ...waitForSpace(), ...checkWrites(path) };
     const started = await startDetached('tap-ctl', [command], { output, inherit, environment });
     // This timer also keeps Node running, because a detached process does not.
     const late = sleep(startLimit, 'too long', { signal: done.signal }).catch(() => 'too long');

@@ -61,6 +61,8 @@ interface Posix {
    * and write, and 0 means no limit.
    */
   connectUnix(path: string, milliseconds: number): number;
+  /** Both ends of a blocking stream, or minus the errno. */
+  socketPair(): readonly [number, number] | number;
   /** A blocking socket to the kernel (netlink(7)), or minus the errno. */
   netlinkSocket(protocol: number, milliseconds: number): number;
   /**

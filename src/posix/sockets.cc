@@ -108,6 +108,18 @@ napi_value SetSocketTimeout(napi_env env, napi_callback_info info) {
   return Integer(env, SetTimeout(fd, milliseconds));
 }
 
+napi_value SocketPair(napi_env env, napi_callback_info) {
+  int ends[2];
+  if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0) return Integer(env, -errno);
+  napi_value pair;
+  if (napi_create_array(env, &pair) == napi_ok && napi_set_element(env, pair, 0, Integer(env, ends[0])) == napi_ok &&
+      napi_set_element(env, pair, 1, Integer(env, ends[1])) == napi_ok) {
+    return pair;
+  }
+  close(ends[0]);
+  return Finish(env, ends[1], ENOMEM);
+}
+
 }  // namespace
 
 const Function kSocketFunctions[kSocketFunctionCount] = {
@@ -115,4 +127,5 @@ const Function kSocketFunctions[kSocketFunctionCount] = {
     {"netlinkSocket", NetlinkSocket},
     {"sendDatagram", SendDatagram},
     {"setSocketTimeout", SetSocketTimeout},
+    {"socketPair", SocketPair},
 };

@@ -1,6 +1,6 @@
 /** An ext4 without barriers stands for gfs2, which this kernel may lack. The lab's scenario write-cache has the real one. */
-import { execFileSync } from 'node:child_process';
-import { readFileSync } from 'node:fs';
+import { execFileSync, spawnSync } from 'node:child_process';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { waitForSpace } from '../../datapath/preloaded/library.ts';
@@ -53,6 +53,22 @@ it('a flush fails if the device cannot be flushed', () => {
   expect(() => overwrite(host, fake, [...hidden, mountOf(host.path)?.source ?? ''])).toThrow(
     /Command failed/,
   );
+});
+
+it('a write by native I/O fails once gfs2 has withdrawn, and a read does not', () => {
+  using host = makeHost();
+  const [image, withdraw] = [join(host.path, 'disk.raw'), join(host.folder, 'withdraw')];
+  writeFileSync(image, Buffer.alloc(4096));
+  const perform = (command: string, state: string): string => {
+    writeFileSync(withdraw, state);
+    return spawnSync('qemu-io', ['-f', 'raw', '-t', 'none', '-i', 'native', '-c', command, image], {
+      env: { ...process.env, ...waitForSpace(), GFS2_SR_WITHDRAW: withdraw },
+      encoding: 'utf8',
+    }).stdout;
+  };
+  expect(perform('write 0 4k', '0\n')).toMatch(/^wrote 4096/);
+  expect(perform('write 0 4k', '1\n')).toMatch(/^write failed: Input\/output error/);
+  expect(perform('read 0 4k', '1\n')).toMatch(/^read 4096/);
 });
 
 it('a change of the catalog reaches the device', async () => {

@@ -141,10 +141,10 @@ export class Guest {
     const [pool, host, { id }] = [this.#pool, this.#host, this.#lun];
     this.isAttached = false;
     pool.tell(`host${host.id} has no registration on ${id} and loses its SR`);
-    // gfs2 can hide the refusal from a sparse raw or a vhd disk (docs/fencing.md).
+    // The guest gets an error for this flush, which scenario refused-flush of the lab shows (docs/fencing.md).
     if (isLate) pool.excuses.count('its flush was delayed on a path that failed');
     else if (host.hasSlept) pool.excuses.count('its flush was refused after a freeze');
-    else pool.fault(`a flush of a guest on host${host.id} to ${id} is lost`);
+    else pool.fault(`a flush of a guest on host${host.id} to ${id} is refused`);
     if (!pool.excuses.has(host)) pool.fault(`host${host.id} was healthy and loses ${id}`);
     pool.clock.after(adminTime, () => {
       if (!this.#isOver) host.end();
