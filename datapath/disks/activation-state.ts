@@ -101,7 +101,8 @@ export async function withActivationState<T, R extends ActivationRecord>(
 ): Promise<T> {
   waitsFor(`the storage of the image ${path}`);
   const folder = join(recordsFolder(), key);
-  const held = await lockFolder(folder, path, timeout);
+  using held = new DisposableStack();
+  held.adopt(await lockFolder(folder, path, timeout), closeSync);
   const file = join(folder, 'state.json');
   let indexed: string | undefined;
   const write = (record: ActivationRecord): void =>
@@ -138,7 +139,6 @@ export async function withActivationState<T, R extends ActivationRecord>(
     return await work(state);
   } finally {
     if (state.read() === undefined && !isOfOther()) removeFolder(folder);
-    closeSync(held);
   }
 }
 

@@ -25,14 +25,12 @@ export interface MergeLock extends Disposable {
 export function lockMerge(parent: SrImage, neighbours: readonly string[]): MergeLock | undefined {
   const lock = tryLockFile(join(mergesFolder(parent), parent.uuid), 'make');
   if (!(typeof lock === 'object')) return undefined;
-  if (
-    isWriterRunning(parent, readText(lock.file)) ||
-    listMerges(parent).some((uuid) => neighbours.includes(uuid))
-  ) {
-    lock[Symbol.dispose]();
-    return undefined;
-  }
+  using taken = new DisposableStack();
+  taken.use(lock);
+  if (isWriterRunning(parent, readText(lock.file))) return undefined;
+  if (listMerges(parent).some((uuid) => neighbours.includes(uuid))) return undefined;
   lock.write('');
+  taken.move();
   return toMergeLock(lock);
 }
 

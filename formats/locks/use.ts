@@ -40,9 +40,11 @@ export async function lockToWrite(image: SrImage, timeout: number): Promise<Imag
   return await tryFor(timeout, async () => {
     const lock = lockDisk(image);
     if (lock === undefined) return undefined;
-    if (await dismissReaders(image)) return lock;
-    lock[Symbol.dispose]();
-    return undefined;
+    using taken = new DisposableStack();
+    taken.use(lock);
+    if (!(await dismissReaders(image))) return undefined;
+    taken.move();
+    return lock;
   });
 }
 
@@ -91,7 +93,9 @@ function lockDisk(image: SrImage): ImageUse | undefined {
   if (image.staysOpen) return lockImage(image.file);
   const lock = tryLockFile(diskFile(image), 'make');
   if (!(typeof lock === 'object')) return undefined;
-  lock.write(hostUuid() ?? '');
+  using taken = new DisposableStack();
+  taken.use(lock).write(hostUuid() ?? '');
+  taken.move();
   return lock;
 }
 
@@ -113,16 +117,15 @@ function lockImage(file: string): ImageUse | undefined {
 function tryToRead(image: SrImage, text: string): BackgroundRead | undefined {
   const lock = tryLockFile(join(readersFolder(image), `${image.uuid}.${crypto.randomUUID()}`), 'make');
   if (!(typeof lock === 'object')) return undefined;
-  lock.write(`${hostUuid() ?? ''}${text}`);
-  if (!isWritten(image)) {
-    return {
-      descriptors: lock.descriptors,
-      isRequested: () => isRequested(lock),
-      [Symbol.dispose]: () => releaseAndRemove(lock),
-    };
-  }
-  releaseAndRemove(lock);
-  return undefined;
+  using taken = new DisposableStack();
+  taken.adopt(lock, releaseAndRemove).write(`${hostUuid() ?? ''}${text}`);
+  if (isWritten(image)) return undefined;
+  taken.move();
+  return {
+    descriptors: lock.descriptors,
+    isRequested: () => isRequested(lock),
+    [Symbol.dispose]: () => releaseAndRemove(lock),
+  };
 }
 
 /** Whether a process has the lock of an image's disk. With `staysOpen`, this includes readers of the file. */

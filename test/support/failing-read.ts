@@ -4,8 +4,11 @@
  */
 import fs from 'node:fs';
 import { constants } from 'node:os';
+import { linkTarget, readText } from '../../src/proc.ts';
 
 export const failedRead = 'A read fails:';
+/** The process may serve another call, or end only after the caller has tried again. */
+export const keptLock = 'The call has kept a lock:';
 
 const errors = {
   openSync: 'ENFILE',
@@ -15,7 +18,7 @@ const errors = {
   statSync: 'ENOMEM',
 } as const;
 
-/** Replaces the functions of `node:fs`, if the variable is set. Returns a function that restores them. */
+/** Replaces the functions of `node:fs`, if the variable is set. Returns a function that restores them, and reports kept locks. */
 export function failRead(): () => void {
   const chosen = Number(process.env.GFS2_SR_FAILING_READ);
   if (Number.isNaN(chosen)) return () => {};
@@ -39,6 +42,10 @@ export function failRead(): () => void {
   return () => {
     for (const name of Object.keys(errors) as (keyof typeof errors)[])
       Object.assign(fs, { [name]: originals[name] });
+    for (const descriptor of fs.readdirSync('/proc/self/fd')) {
+      if (/^lock:/m.test(readText(`/proc/self/fdinfo/${descriptor}`) ?? ''))
+        fs.writeSync(2, `${keptLock} ${linkTarget(`/proc/self/fd/${descriptor}`)}\n`);
+    }
   };
 }
 

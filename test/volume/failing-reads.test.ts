@@ -11,7 +11,7 @@ import { runInstalled } from '../support/calls.ts';
 import { perform, updateBackup } from '../support/changed-blocks.ts';
 import { checkConsistent } from '../support/consistency.ts';
 import { read } from '../support/disk.ts';
-import { failedRead } from '../support/failing-read.ts';
+import { failedRead, keptLock } from '../support/failing-read.ts';
 import { Guest } from '../support/guest.ts';
 import { Guests } from '../support/guests.ts';
 import { useImage } from '../support/image-user.ts';
@@ -55,6 +55,7 @@ class FailingHost extends VolumeHost {
   #note(name: string, ended: Ended): Ended {
     const line = ended.stderr.split('\n').find((each) => each.startsWith(failedRead));
     if (line !== undefined) this.failed.push(`${name}: ${line}`);
+    expect(ended.stderr).not.toContain(keptLock);
     return ended;
   }
 }
@@ -64,7 +65,7 @@ async function atEachPlace(work: (host: FailingHost) => Promise<void>): Promise<
   for (let place = 0; ; place++) {
     using host = new FailingHost(place);
     await work(host).catch((cause: unknown) => {
-      throw new Error(`at place ${place}, after:\n${host.failed.join('\n')}`, { cause });
+      throw new Error(`at place ${place}: ${String(cause)}\nafter:\n${host.failed.join('\n')}`, { cause });
     });
     if (host.failed.length === 0) return expect(place).toBeGreaterThan(10);
   }

@@ -94,8 +94,10 @@ function lockUnwritten(database: CatalogReader, folder: string, image: Image): B
   if (isOpen || findImage(database, image.uuid) === undefined) return undefined;
   const read = readInBackground(place);
   if (read === undefined) return undefined;
+  using taken = new DisposableStack();
+  taken.use(read);
   const merges = listMerges(place);
-  if (!listChain(database, image).some(({ uuid }) => merges.includes(uuid))) return read;
-  read[Symbol.dispose]();
-  return undefined;
+  if (listChain(database, image).some(({ uuid }) => merges.includes(uuid))) return undefined;
+  taken.move();
+  return read;
 }

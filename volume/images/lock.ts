@@ -66,14 +66,14 @@ export class ImageLocks implements Disposable {
     const limit = imagesAreLocal(this.#sr) ? timeout.local : timeout.shared;
     const use = await (purpose === 'change' ? lockToWrite(place, limit) : lockToRead(place, limit));
     if (use === undefined) return false;
+    using taken = new DisposableStack();
+    taken.use(use);
     const fd = openImage(place.file);
+    if (fd !== undefined) taken.adopt(fd, closeSync);
     const listChain = (): readonly string[] =>
       fd === undefined ? [] : uuidsOfChain(place.file, image.format);
-    if ((await interruptMerges(place, purpose === 'change', listChain)) !== undefined) {
-      if (fd !== undefined) closeSync(fd);
-      use[Symbol.dispose]();
-      return false;
-    }
+    if ((await interruptMerges(place, purpose === 'change', listChain)) !== undefined) return false;
+    taken.move();
     this.#acquired.set(image.uuid, { use, fd });
     return true;
   }

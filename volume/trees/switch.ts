@@ -130,13 +130,15 @@ export function lockPair(
   ].map(({ uuid }) => uuid);
   const lock = lockMerge(srImage(folder, parent), neighbours);
   if (lock === undefined) return undefined;
+  using taken = new DisposableStack();
+  taken.use(lock);
   // Check for users only after locking, because a later user sees the lock.
-  const isTaken = listWithDescendants(database, parent.uuid).some(
+  const hasUser = listWithDescendants(database, parent.uuid).some(
     (image) => isUsed(srImage(folder, image)) && !isExempt(image),
   );
-  if (!isTaken) return lock;
-  lock[Symbol.dispose]();
-  return undefined;
+  if (hasUser) return undefined;
+  taken.move();
+  return lock;
 }
 
 /**
