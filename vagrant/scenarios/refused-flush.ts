@@ -10,29 +10,21 @@ import { createVolume, temporarySr } from './support/temporary-sr.ts';
 /** The first bytes of the block that ends an entry of gfs2's journal: GFS2_MAGIC and GFS2_METATYPE_LH. */
 const logHeader = '0116197000000008';
 
-/** A kind of disk, and the moment from which the array refuses its host. */
-interface Plan {
-  readonly kind: 'qcow2' | 'raw' | 'fast';
-  readonly from: 'the flush' | "the journal's last block";
-  /** Each has an SR of its own, because gfs2 withdraws after the first refusal. */
-  readonly lun: number;
-}
-
-const plans: readonly Plan[] = [
-  { kind: 'raw', from: "the journal's last block", lun: 300 },
-  { kind: 'qcow2', from: 'the flush', lun: 1 },
-  { kind: 'raw', from: 'the flush', lun: 2 },
-  { kind: 'fast', from: 'the flush', lun: 20 },
-];
+/** Each kind of disk has an SR of its own, because gfs2 withdraws after the first refusal. */
+const luns = { qcow2: 1, raw: 2, fast: 20 } as const;
+type Kind = keyof typeof luns;
 
 /** A disk that runs on the second host. */
-interface Trial extends Plan {
-  readonly sr: Sr;
+interface Trial {
+  readonly kind: Kind;
   readonly volume: Volume;
   readonly device: string;
   /** The first host's paths to the LUN. */
   readonly paths: readonly string[];
 }
+
+/** Writes a block, and lets the array refuse the second host. Returns what happens to the block's flush. */
+type Refusal = (stage: Stage, trial: Trial) => Promise<string>;
 
 export const refusedFlush: Scenario = {
   name: 'refused-flush',
@@ -40,78 +32,98 @@ export const refusedFlush: Scenario = {
   proves: 'the flush is not acknowledged, or the written block is there after the replay',
   hosts: 2,
   async run(stage) {
-    const { host, step } = stage;
-    const [heir, fenced] = [host(1), host(2)];
+    const { host, target } = stage;
     // With power fencing, no monitor watches reservations. So none resets the host before its flush.
     await stage.haveCluster();
-    const trials: Trial[] = [];
-    for (const plan of plans) trials.push(await prepare(stage, plan));
-    const acknowledged = new Set<Trial>();
-    for (const trial of trials) {
-      await step(`a ${trial.kind} disk is refused from ${trial.from} on`, async () => {
-        const answer = await refuse(stage, trial);
-        if (answer === 'succeeds') acknowledged.add(trial);
-        return `the flush ${answer}`;
-      });
-    }
-    await step(`${fenced.name} is reset`, async () => {
-      await fenced.machine.powerCut();
-      for (const { paths } of trials) await persist(heir, paths.slice(0, 1), '--clear --param-rk=1');
-      await eventually('its fence', { within: 240 }, async () => assert(stage.fenceEvents().length > 0));
-      await fenced.machine.start(240_000);
-      for (const { sr } of trials) await attachAfterBoot(fenced, sr);
-      return 'it has its SRs again';
-    });
-    for (const trial of trials) {
-      await step(`the ${trial.kind} disk of LUN ${trial.lun} on ${heir.name}`, async () => {
-        const { device, deactivate } = await activate(heir, trial.volume);
-        const [hasFirst, hasLast] = [await has(heir, device, 1), await has(heir, device, 9)];
-        await deactivate();
-        assert(hasFirst && (hasLast || !acknowledged.has(trial)), 'an acknowledged block is lost');
-        return hasLast ? 'both blocks are there' : 'only the block without an acknowledgement is missing';
-      });
-    }
-    assert(acknowledged.size < trials.length, 'the array has refused no flush');
+    const makeSr = async (kind: Kind): Promise<Sr> => {
+      const lun = await target.lun({ target: 'pool', number: luns[kind] });
+      const sr = await temporarySr(stage, host(1), lun, kind, kind);
+      await attachSr([host(1), host(2)], sr);
+      return sr;
+    };
+    const raw = await makeSr('raw');
+    await tryRefusal(stage, { raw }, "at the journal's last block", refuseLogHeader);
+    const all = { qcow2: await makeSr('qcow2'), raw, fast: await makeSr('fast') };
+    await tryRefusal(stage, all, 'at its flush', refuseFlush);
   },
 };
 
-async function prepare(stage: Stage, plan: Plan): Promise<Trial> {
-  const { host, target } = stage;
-  const { kind } = plan;
-  const lun = await target.lun({ target: 'pool', number: plan.lun });
-  const sr = await temporarySr(stage, host(1), lun, `${kind}-${plan.lun}`, kind);
-  await attachSr([host(1), host(2)], sr);
+/** Refuses a disk in each SR, resets their host, and reads them on the other one. */
+async function tryRefusal(
+  stage: Stage,
+  srs: Partial<Record<Kind, Sr>>,
+  when: string,
+  refuse: Refusal,
+): Promise<void> {
+  const { host, step } = stage;
+  const [heir, fenced] = [host(1), host(2)];
+  const trials: Trial[] = [];
+  for (const [kind, sr] of Object.entries(srs)) trials.push(await prepare(stage, kind as Kind, sr));
+  const acknowledged = new Set<Kind>();
+  for (const trial of trials) {
+    await step(`a ${trial.kind} disk is refused ${when}`, async () => {
+      await fenced.sh(`${write(1)} && sync "$1"`, [trial.device]);
+      const answer = await refuse(stage, trial);
+      if (answer === 'succeeds') acknowledged.add(trial.kind);
+      return `the flush ${answer}`;
+    });
+  }
+  await step(`${fenced.name} is reset`, async () => {
+    const fences = stage.fenceEvents().length;
+    await fenced.machine.powerCut();
+    for (const { paths } of trials) await persist(heir, paths.slice(0, 1), '--clear --param-rk=1');
+    await eventually('its fence', { within: 240 }, async () => assert(stage.fenceEvents().length > fences));
+    await fenced.machine.start(240_000);
+    for (const sr of Object.values(srs)) await attachAfterBoot(fenced, sr);
+    return 'it has its SRs again';
+  });
+  for (const { kind, volume } of trials) {
+    await step(`the ${kind} disk on ${heir.name}`, async () => {
+      const { device, deactivate } = await activate(heir, volume);
+      const [hasFirst, hasLast] = [await has(heir, device, 1), await has(heir, device, 9)];
+      await deactivate();
+      assert(hasFirst && (hasLast || !acknowledged.has(kind)), 'an acknowledged block is lost');
+      return hasLast ? 'both blocks are there' : 'only the block without an acknowledgement is missing';
+    });
+  }
+  assert(acknowledged.size < trials.length, 'the array has refused no flush');
+}
+
+async function prepare({ host, target }: Stage, kind: Kind, sr: Sr): Promise<Trial> {
+  const id = scsiId(await target.lun({ target: 'pool', number: luns[kind] }));
   // The array would refuse a flush of its cache. Without a cache, only gfs2 can report the refusal.
   await host(2).sh(
     'for path; do echo "temporary write through" | tee /sys/block/$path/device/scsi_disk/*/cache_type; done',
-    await host(2).paths(scsiId(lun)),
+    await host(2).paths(id),
   );
   const volume = await createVolume(host(2), sr, kind, 16);
   const { device } = await activate(host(2), volume);
-  const paths = await host(1).paths(scsiId(lun));
+  const paths = await host(1).paths(id);
   await persist(host(1), paths, '--register --param-sark=1');
-  return { ...plan, sr, volume, device, paths };
+  return { kind, volume, device, paths };
 }
 
-/** Writes two blocks, and lets the array refuse the host during the second one. Returns what happens to its flush. */
-async function refuse({ host, target }: Stage, { from, device, paths }: Trial): Promise<string> {
-  const reserve = () => persist(host(1), paths.slice(0, 1), '--reserve --param-rk=1 --prout-type=5');
-  await host(2).sh(`${write(1)} && sync "$1"`, [device]);
-  if (from === 'the flush') {
-    await host(2).sh(write(9), [device]);
-    await reserve();
-    return await answerOf(host(2), 'sync "$1"', device);
-  }
-  // No other SR may write to its journal meanwhile. This would hang after a withdrawal, so this trial is the first.
+const refuseFlush: Refusal = async ({ host }, { device, paths }) => {
+  await host(2).sh(write(9), [device]);
+  await reserve(host(1), paths);
+  return await answerOf(host(2), 'sync "$1"', device);
+};
+
+const refuseLogHeader: Refusal = async ({ host, target }, { device, paths }) => {
+  // The next entry of the journal must be that of the block.
   await host(2).sh('sync');
   let answer: Promise<string>;
   {
     await using held = await target.holdWrites(logHeader);
     answer = answerOf(host(2), `${write(9)} && sync "$1"`, device);
     await held.untilFirst();
-    await reserve();
+    await reserve(host(1), paths);
   }
   return await answer;
+};
+
+async function reserve(host: Host, paths: readonly string[]): Promise<void> {
+  await persist(host, paths.slice(0, 1), '--reserve --param-rk=1 --prout-type=5');
 }
 
 async function persist(host: Host, paths: readonly string[], action: string): Promise<void> {
