@@ -31,6 +31,7 @@ import { report } from './report.ts';
 import { rollingUpgrade } from './rolling-upgrade.ts';
 import type { Scenario } from './scenario.ts';
 import { share } from './share.ts';
+import { sparseRaw } from './sparse-raw.ts';
 import { storageFence } from './storage-fence.ts';
 import { switchRestart } from './switch-restart.ts';
 import { targetAway } from './target-away.ts';
@@ -79,5 +80,6 @@ export const catalogue: readonly Scenario[] = [
   fastDisks,
   // These come last, because their failures leave reserved LUNs, or the old package.
   refusedFlush,
+  sparseRaw,
   rollingUpgrade,
 ];
