@@ -11,10 +11,15 @@ import { type Mount, mountOf } from '../../src/mounts.ts';
 import { linkTarget, listFolder, readText } from '../../src/proc.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
 import { canCopyFlushes, type FlushDevice } from '../map/map.ts';
-import { hasNbdDevices } from '../nbd/device.ts';
+import { hasNbdDevices, prepareNbdDevices } from '../nbd/device.ts';
 import { openCheckedFlushes, removeCheckedFlushes } from './checked-flushes.ts';
 import { loopPath, openLoop, takeFreeLoop } from './control.ts';
 import { loopIoctls, loopRequests } from './ioctls.ts';
+
+/** Loads modules and makes devices before an activation, because a migrating guest waits for that. */
+export async function prepareFlushDevice(image: string): Promise<void> {
+  if (mountOf(image)?.type === 'gfs2' && (await canCopyFlushes())) await prepareNbdDevices();
+}
 
 /**
  * Makes a flush device for the image of a loop device. Undefined if its storage needs none, or if the host's maps cannot use one.

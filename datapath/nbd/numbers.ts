@@ -37,7 +37,7 @@ const fewDisks = 100;
  */
 export function makeDevices(kernel: NbdKernel): readonly number[] {
   makeDevicesOfXapi(kernel);
-  const numbers = unclaimedNumbers();
+  const numbers = freeNumbers(kernel);
   const spare = Array.from({ length: spareDevices }, () => numbers.next().value);
   for (const number of spare) if (!kernel.exists(number)) kernel.make(number);
   return spare;
@@ -70,10 +70,9 @@ export async function takeNumber(
 ): Promise<number> {
   makeHostFolder(hostPaths.run, 0o755);
   makeHostFolder(claimsFolder());
-  const numbers = unclaimedNumbers();
+  const numbers = freeNumbers(kernel);
   for (let made = 0; made < newDevices; ) {
     const number = numbers.next().value;
-    if (kernel.clientOf(number) !== undefined) continue;
     if (number - firstNumber >= fewDisks) requireConnection(kernel);
     onChosen(number);
     if (!claim(number, socket)) continue;
@@ -138,9 +137,11 @@ function claim(number: number, socket: string): boolean {
   }
 }
 
-function* unclaimedNumbers(): Generator<number, never> {
+/** A device for flushes is connected without a claim. */
+function* freeNumbers(kernel: NbdKernel): Generator<number, never> {
   const claimed = new Set(listFolder(claimsFolder()));
-  for (let number = firstNumber; ; number++) if (!claimed.has(String(number))) yield number;
+  for (let number = firstNumber; ; number++)
+    if (!claimed.has(String(number)) && kernel.clientOf(number) === undefined) yield number;
 }
 
 function claimsFolder(): string {

@@ -28,6 +28,7 @@ import {
   unbindLoop,
 } from '../loop/binding.ts';
 import { loadLoopModule, loopPath } from '../loop/control.ts';
+import { prepareFlushDevice } from '../loop/flush-device.ts';
 import {
   createLoopMap,
   findLoopMap,
@@ -58,7 +59,10 @@ export const rawFileDriver: DiskDriver<LoopRecord, LoopBinding> = {
     checkImage(path, 'raw');
     await loadLoopModule();
   },
-  listImplementations: ({ key }) => deviceImplementations(key),
+  async listImplementations({ key, path }) {
+    await prepareFlushDevice(path);
+    return deviceImplementations(key);
+  },
   describeHost: () => [
     `loop devices: ${existsSync('/dev/loop-control') ? 'available' : 'missing, load the module loop'}`,
   ],

@@ -63,6 +63,13 @@ it('passes over devices that other programs have open or connected', async () =>
   expect(readdirSync(join(folder.path, 'run/nbd')).sort()).toEqual(['1002', '1003']);
 });
 
+it('has spare devices beside those that are connected without a claim', async () => {
+  const kernel = loadModule(24);
+  for (let number = 1000; number < 1004; number++) kernel.connect(number);
+  expect(await work('start', 1)).toEqual([1004]);
+  expect(kernel.exists(1007)).toBe(true);
+});
+
 it('gives each device to one disk, and never refuses xapi, while all take devices at once', async () => {
   loadModule(24);
   const rounds = 3_000;
