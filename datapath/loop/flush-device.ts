@@ -8,6 +8,7 @@ import { basename } from 'node:path';
 import { isPreallocated } from '../../formats/raw/preallocation.ts';
 import { gfs2File } from '../../src/gfs2-sysfs.ts';
 import { type Mount, mountOf } from '../../src/mounts.ts';
+import { log } from '../../src/posix/log.ts';
 import { linkTarget, listFolder, readText } from '../../src/proc.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
 import { canCopyFlushes, type FlushDevice } from '../map/map.ts';
@@ -32,9 +33,14 @@ export async function flushDeviceFor(
 ): Promise<(FlushDevice & Disposable) | undefined> {
   const mount = mountOf(image);
   const withdraw = gfs2File(mount, 'withdraw');
-  if (mount === undefined || withdraw === undefined || !(await canCopyFlushes())) return undefined;
-  if (!isPreallocated(image) && (await hasNbdDevices()))
-    return await openCheckedFlushes(image, withdraw, [loopPath(loop), nodeOf(mount)]);
+  if (mount === undefined || withdraw === undefined) return undefined;
+  const canCopy = await canCopyFlushes();
+  if (!isPreallocated(image)) {
+    if (canCopy && (await hasNbdDevices()))
+      return await openCheckedFlushes(image, withdraw, [loopPath(loop), nodeOf(mount)]);
+    log('warning', `a fence can lose the last write to ${image}: this kernel lacks dm-delay or nbd`);
+  }
+  if (!canCopy) return undefined;
   if (readText(`/sys/dev/block/${mount.device}/queue/write_cache`) === 'write through') return undefined;
   return await openFlushDevice(nodeOf(mount));
 }
