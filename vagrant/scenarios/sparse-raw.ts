@@ -23,6 +23,10 @@ export const sparseRaw: Scenario = {
     await attachSr([host], sr);
     const volume = await createVolume(host, sr, 'sparse', 16);
     const named = { sr: sr.uuid, key: volume.key };
+    const uri = volume.uri[0] ?? '';
+    const detach = async () =>
+      void (await host.call('Datapath.detach', { uri, domain: 'u0_lab' }, { scheme: 'raw+file' }));
+    stage.afterwards(detach);
     let disk = await activate(host, volume);
     await step('a flush after an overwrite', async () => {
       await host.sh(writeBlock, [disk.device]);
@@ -37,14 +41,15 @@ export const sparseRaw: Scenario = {
       return 'it reaches the array';
     });
     await step('a trim', async () => {
-      const used = async () => (await host.call('Volume.stat', named)).physical_utilisation;
+      const used = async () =>
+        512 * Number(await host.sh('stat -c %b /run/sr-mount/$1/images/*.raw', [sr.uuid]));
       await host.sh('dd if=/dev/urandom of="$1" bs=1M seek=4 count=4 oflag=direct status=none', [
         disk.device,
       ]);
       const before = await used();
       await host.sh('blkdiscard -f -o 4M -l 4M "$1" && sync "$1"', [disk.device]);
       const freed = before - (await used());
-      assert(freed >= 4n << 20n, `only ${freed} bytes are free again`);
+      assert(freed >= 4 << 20, `only ${freed} bytes are free again`);
       return `${freed} bytes are free again`;
     });
     await step('the disk grows', async () => {
@@ -56,11 +61,7 @@ export const sparseRaw: Scenario = {
     await step('the process is killed', async () => {
       await host.sh('kill -9 $(pgrep -x check-flushes)');
       await assert.rejects(host.sh(writeBlock, [disk.device]), /Input\/output error/);
-      await host.call(
-        'Datapath.detach',
-        { uri: volume.uri[0] ?? '', domain: 'u0_lab' },
-        { scheme: 'raw+file' },
-      );
+      await detach();
       await expectCheckers(host, 0);
       disk = await activate(host, volume);
       await host.sh(writeBlock, [disk.device]);
