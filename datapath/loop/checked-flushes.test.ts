@@ -1,4 +1,4 @@
-/** This test is the kernel's NBD client, and a plain file is gfs2's state. The lab's scenario refused-flush has the real ones. */
+/** The NBD client is fake here, and so is gfs2's state, a plain file. The lab's scenario refused-flush has the real ones. */
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdtempSync, readFileSync, readSync, rmSync, writeFileSync, writeSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -1,6 +1,6 @@
 /**
  * The flush device of a sparse raw disk. A write into a hole depends on gfs2's journal. If the array refuses the last block of the entry,
- * gfs2 withdraws, but reports success for that write and for its flush. So a small process answers each flush, and checks gfs2 first
+ * gfs2 withdraws, but reports success for that write and for its flush. So a small process performs each flush, and then checks gfs2
  * (check-flushes.cc). The map reaches it by an NBD device without sectors.
  */
 import { closeSync, existsSync, openSync } from 'node:fs';

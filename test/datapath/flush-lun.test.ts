@@ -55,7 +55,7 @@ it('a flush fails if the device cannot be flushed', () => {
   );
 });
 
-it('a write by native I/O fails once gfs2 has withdrawn, and a read does not', () => {
+it('a write by native I/O fails once a fake gfs2 has withdrawn, and a read does not', () => {
   using host = makeHost();
   const [image, withdraw] = [join(host.path, 'disk.raw'), join(host.folder, 'withdraw')];
   writeFileSync(image, Buffer.alloc(4096));

@@ -1,4 +1,4 @@
-/** Tests calls whose reads fail. Such a call may fail, but it must not treat an unreadable file as missing. */
+/** Lets reads fail during calls. A call may fail then. It must not keep a lock, or treat an unreadable file as missing. */
 import { execFileSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { basename, join } from 'node:path';
