@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { tryLock } from '../../src/locks/flock.ts';
 import { bindInSteps, bindingOf, findBinding, type LoopIdentity, unbindLoop } from './binding.ts';
-import { freeLoop, loopPath, openLoop } from './control.ts';
+import { loopPath, takeFreeLoop } from './control.ts';
 import { loopIoctls, loopRequests } from './ioctls.ts';
 
 let folder = '';
@@ -26,25 +26,18 @@ afterEach(() => {
   rmSync(folder, { recursive: true });
 });
 
-/** Binds a free loop device to the locked image, by `bind`. */
-function bindWith(
+/** Binds a free loop device to the locked image, by `bind`. Other tests may take a free device first. */
+async function bindWith(
   bind: (device: number, image: number) => number,
   flags: 'r' | 'r+' = 'r+',
-  attempts = 20,
-): number {
+): Promise<number> {
   const image = openSync(identity.path, flags);
-  const number = freeLoop();
-  const device = openLoop(number, flags);
   try {
     expect(tryLock(image, 'exclusive')).toBe(true);
-    const result = bind(device, image);
-    // Another test may have taken the device first.
-    if (result < 0 && attempts > 0) return bindWith(bind, flags, attempts - 1);
-    expect(result).toBe(0);
-    bound = number;
-    return number;
+    using loop = await takeFreeLoop(flags, ({ descriptor }) => bind(descriptor, image));
+    bound = loop.number;
+    return bound;
   } finally {
-    closeSync(device);
     closeSync(image);
   }
 }
@@ -59,7 +52,7 @@ function isLocked(): boolean {
 }
 
 it('is found by its name, and keeps the lock until it is unbound', async () => {
-  const number = bindWith((device, image) => bindInSteps(device, image, identity.name));
+  const number = await bindWith((device, image) => bindInSteps(device, image, identity.name));
   expect(isLocked()).toBe(true);
   expect(await findBinding(identity)).toMatchObject({ number, readOnly: false, clearing: false });
   expect(await bindingOf(number, { ...identity, name: 'gfs2-sr-test:other' })).toBeUndefined();
@@ -69,12 +62,12 @@ it('is found by its name, and keeps the lock until it is unbound', async () => {
 });
 
 it('is read-only for a descriptor that only reads', async () => {
-  const number = bindWith((device, image) => bindInSteps(device, image, identity.name), 'r');
+  const number = await bindWith((device, image) => bindInSteps(device, image, identity.name), 'r');
   expect(await bindingOf(number, identity)).toMatchObject({ readOnly: true });
 });
 
 it('is found by its file when the call died before it set the name', async () => {
-  const number = bindWith((device, image) => loopIoctls().control(device, loopRequests.setFd, image));
+  const number = await bindWith((device, image) => loopIoctls().control(device, loopRequests.setFd, image));
   expect(await bindingOf(number, identity)).toMatchObject({ number });
   const other = join(folder, 'other');
   writeFileSync(other, '');

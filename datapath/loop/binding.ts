@@ -17,7 +17,7 @@ import { waitUntil } from '../../src/wait.ts';
 import { describeHolders } from '../block-device/holders.ts';
 import { dropScheduler } from '../block-device/scheduler.ts';
 import { mapAbove } from '../map/map.ts';
-import { loopPath, openLoop, takeFreeLoop } from './control.ts';
+import { loopPath, openLoop, takeFreeLoop, tryOpenLoop } from './control.ts';
 import { type LoopStatus, loopFlags, loopIoctls, loopRequests } from './ioctls.ts';
 
 const { EINVAL, ENOTTY, ENXIO } = constants.errno;
@@ -63,10 +63,12 @@ export async function bindLoop(
   readOnly: boolean,
   onChosen: (number: number) => void,
 ): Promise<number> {
-  const bound = await takeFreeLoop((number) => {
+  const loop = await takeFreeLoop(readOnly ? 'r' : 'r+', ({ number, descriptor }) => {
     onChosen(number);
-    return tryBind(number, image, identity.name, readOnly);
+    return tryBind(descriptor, image, identity.name, readOnly);
   });
+  loop[Symbol.dispose]();
+  const bound = loop.number;
   dropScheduler(`loop${bound}`);
   try {
     await dropPartitions(bound);
@@ -89,15 +91,10 @@ async function dropPartitions(number: number): Promise<void> {
   await run('partx', ['--delete', loopPath(number)], { expect: [0, 1] });
 }
 
-function tryBind(number: number, image: number, name: string, readOnly: boolean): number {
-  const device = openLoop(number, readOnly ? 'r' : 'r+');
-  try {
-    const flags = loopFlags.directIo | (readOnly ? loopFlags.readOnly : 0);
-    const result = loopIoctls().configure(device, image, name, blockSize, flags);
-    return result === -EINVAL || result === -ENOTTY ? bindInSteps(device, image, name) : result;
-  } finally {
-    closeSync(device);
-  }
+function tryBind(device: number, image: number, name: string, readOnly: boolean): number {
+  const flags = loopFlags.directIo | (readOnly ? loopFlags.readOnly : 0);
+  const result = loopIoctls().configure(device, image, name, blockSize, flags);
+  return result === -EINVAL || result === -ENOTTY ? bindInSteps(device, image, name) : result;
 }
 
 /**
@@ -192,16 +189,13 @@ export async function unbindLoop(number: number, identity: LoopIdentity, timeout
  * cannot be released and bound to another file.
  */
 function clearIfOurs(number: number, identity: LoopIdentity): void {
-  const device = openLoop(number, 'r');
-  try {
-    const status = loopIoctls().getStatus(device);
-    if (typeof status === 'number' || !isOurs(status, identity)) return;
-    const result = loopIoctls().control(device, loopRequests.clearFd, 0);
-    if (result < 0 && result !== -ENXIO) {
-      throw new PluginError('LoopFailed', `The kernel did not clear ${loopPath(number)} (errno ${-result}).`);
-    }
-  } finally {
-    closeSync(device);
+  using loop = tryOpenLoop(number, 'r');
+  if (loop === undefined) return;
+  const status = loopIoctls().getStatus(loop.descriptor);
+  if (typeof status === 'number' || !isOurs(status, identity)) return;
+  const result = loopIoctls().control(loop.descriptor, loopRequests.clearFd, 0);
+  if (result < 0 && result !== -ENXIO) {
+    throw new PluginError('LoopFailed', `The kernel did not clear ${loopPath(number)} (errno ${-result}).`);
   }
 }
 
@@ -216,13 +210,7 @@ function isOurs(status: LoopStatus, { name, path }: LoopIdentity): boolean {
 async function stableStatus(number: number): Promise<LoopStatus | undefined> {
   for (let attempt = 0; attempt < 400; attempt += 1) {
     if (backingFile(number) === undefined) return undefined;
-    const device = openLoop(number, 'r');
-    let status: LoopStatus | number;
-    try {
-      status = loopIoctls().getStatus(device);
-    } finally {
-      closeSync(device);
-    }
+    const status = statusOf(number);
     if (typeof status !== 'number') return status;
     if (status !== -ENXIO) {
       throw new PluginError(
@@ -236,6 +224,11 @@ async function stableStatus(number: number): Promise<LoopStatus | undefined> {
     'LoopFailed',
     `${loopPath(number)} has been neither bound nor free for two seconds. See the kernel's log.`,
   );
+}
+
+function statusOf(number: number): LoopStatus | number {
+  using loop = tryOpenLoop(number, 'r');
+  return loop === undefined ? -ENXIO : loopIoctls().getStatus(loop.descriptor);
 }
 
 /** The path of a loop device's file, as the kernel shows it; undefined without a file. */

@@ -35,7 +35,7 @@ export async function loadLoopModule(): Promise<void> {
 }
 
 /** The number of a loop device that was free a moment ago. The kernel makes a new device if none is free. */
-export function freeLoop(): number {
+function freeLoop(): number {
   const fd = openSync(control, 'r+');
   try {
     const number = loopIoctls().control(fd, loopRequests.getFree, 0);
@@ -49,17 +49,29 @@ export function freeLoop(): number {
   }
 }
 
+/** A loop device that this process has open. */
+export interface OpenLoop extends Disposable {
+  readonly number: number;
+  readonly descriptor: number;
+}
+
 /**
- * Binds a free device, and returns its number.
+ * Binds a free device, and returns it open.
  *
  * @param bind answers 0 or a negative errno.
  * @throws PluginError `LoopFailed`, `NoFreeLoop`.
  */
-export async function takeFreeLoop(bind: (number: number) => number): Promise<number> {
+export async function takeFreeLoop(flags: 'r' | 'r+', bind: (loop: OpenLoop) => number): Promise<OpenLoop> {
   for (let attempt = 0; attempt < maxAttempts; attempt += 1) {
     const number = freeLoop();
-    const result = bind(number);
-    if (result === 0) return number;
+    const loop = tryOpenLoop(number, flags);
+    let result = -constants.errno.EBUSY;
+    try {
+      if (loop !== undefined) result = bind(loop);
+    } finally {
+      if (result !== 0) loop?.[Symbol.dispose]();
+    }
+    if (loop !== undefined && result === 0) return loop;
     if (result !== -constants.errno.EBUSY) {
       throw new PluginError(
         'LoopFailed',
@@ -73,6 +85,17 @@ export async function takeFreeLoop(bind: (number: number) => number): Promise<nu
     'NoFreeLoop',
     `Other processes took ${maxAttempts} free loop devices first; try again.`,
   );
+}
+
+/** Opens a loop device that another process may be clearing. Newer kernels refuse that for a moment: the answer is then undefined. */
+export function tryOpenLoop(number: number, flags: 'r' | 'r+'): OpenLoop | undefined {
+  try {
+    const descriptor = openLoop(number, flags);
+    return { number, descriptor, [Symbol.dispose]: () => closeSync(descriptor) };
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'ENXIO') return undefined;
+    throw error;
+  }
 }
 
 /** Opens a loop device by its number. The caller closes it. */

@@ -13,7 +13,8 @@ import {
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { openLoop, takeFreeLoop } from './control.ts';
+import { attachLoop } from '../../test/support/loop-devices.ts';
+import { takeFreeLoop } from './control.ts';
 import { openFlushDevice, removeFlushDevices } from './flush-device.ts';
 import { loopIoctls, loopRequests } from './ioctls.ts';
 
@@ -30,7 +31,7 @@ const listUsers = (): string[] =>
 beforeEach(() => {
   folder = mkdtempSync(join(tmpdir(), 'flushes-'));
   writeFileSync(join(folder, 'lun'), Buffer.alloc(1 << 20));
-  lun = losetup('--find', '--show', join(folder, 'lun'));
+  lun = attachLoop(join(folder, 'lun'));
 });
 
 afterEach(() => {
@@ -52,14 +53,12 @@ it('passes each flush on, takes no write, and disappears with its last user', as
 });
 
 it('removes the device of a call that died within a bind, and keeps that of an admin', async () => {
-  const ofAdmin = losetup('--find', '--show', lun);
+  const ofAdmin = attachLoop(lun);
   const target = openSync(lun, 'r+');
-  await takeFreeLoop((number) => {
-    const device = openLoop(number, 'r+');
-    const result = loopIoctls().control(device, loopRequests.setFd, target);
-    closeSync(device);
-    return result;
-  });
+  const loop = await takeFreeLoop('r+', ({ descriptor }) =>
+    loopIoctls().control(descriptor, loopRequests.setFd, target),
+  );
+  closeSync(loop.descriptor);
   closeSync(target);
   removeFlushDevices({ device: readSys('dev') });
   await expect.poll(listUsers, patiently).toEqual([ofAdmin]);

@@ -14,7 +14,7 @@ import { PluginError } from '../../src/smapi/errors.ts';
 import { canCopyFlushes, type FlushDevice } from '../map/map.ts';
 import { hasNbdDevices, prepareNbdDevices } from '../nbd/device.ts';
 import { openCheckedFlushes, removeCheckedFlushes } from './checked-flushes.ts';
-import { loopPath, openLoop, takeFreeLoop } from './control.ts';
+import { loopPath, takeFreeLoop, tryOpenLoop } from './control.ts';
 import { loopIoctls, loopRequests } from './ioctls.ts';
 
 /** Loads modules and makes devices before an activation, because a migrating guest waits for that. */
@@ -49,15 +49,11 @@ export async function flushDeviceFor(
 export async function openFlushDevice(node: string): Promise<FlushDevice & Disposable> {
   // The kernel sends no flushes to a read-only loop device.
   const target = openSync(node, 'r+');
-  let descriptor = -1;
   try {
-    const number = await takeFreeLoop((free) => {
-      descriptor = openLoop(free, 'r+');
-      const result = loopIoctls().bindEmpty(descriptor, target, 'gfs2-sr:flushes');
-      if (result < 0) closeSync(descriptor);
-      return result;
-    });
-    return { name: `loop${number}`, descriptor, [Symbol.dispose]: () => closeSync(descriptor) };
+    const loop = await takeFreeLoop('r+', ({ descriptor }) =>
+      loopIoctls().bindEmpty(descriptor, target, 'gfs2-sr:flushes'),
+    );
+    return { ...loop, name: `loop${loop.number}` };
   } finally {
     closeSync(target);
   }
@@ -76,20 +72,14 @@ export function removeFlushDevices(mount: Pick<Mount, 'device'>): void {
     readText(`/sys/block/${name}/loop/autoclear`) === '0';
   for (const name of listFolder('/sys/block').filter(isOrphaned)) {
     const number = Number(name.slice('loop'.length));
-    const device = openLoop(number, 'r');
-    try {
-      const status = loopIoctls().getStatus(device);
-      // A device with a name is an admin's.
-      if (typeof status === 'number' || status.name !== '' || !isOrphaned(name)) continue;
-      const result = loopIoctls().control(device, loopRequests.clearFd, 0);
-      if (result < 0)
-        throw new PluginError(
-          'LoopFailed',
-          `The kernel did not clear ${loopPath(number)} (errno ${-result}).`,
-        );
-    } finally {
-      closeSync(device);
-    }
+    using loop = tryOpenLoop(number, 'r');
+    if (loop === undefined) continue;
+    const status = loopIoctls().getStatus(loop.descriptor);
+    // A device with a name is an admin's.
+    if (typeof status === 'number' || status.name !== '' || !isOrphaned(name)) continue;
+    const result = loopIoctls().control(loop.descriptor, loopRequests.clearFd, 0);
+    if (result < 0)
+      throw new PluginError('LoopFailed', `The kernel did not clear ${loopPath(number)} (errno ${-result}).`);
   }
 }
 
