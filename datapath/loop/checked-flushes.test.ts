@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { uninterrupted } from '../../src/posix/uninterrupted.ts';
+import { attachLoop } from '../../test/support/loop-devices.ts';
 import { startChecker } from './checked-flushes.ts';
 
 const EIO = 5;
@@ -15,7 +16,7 @@ beforeEach(() => {
   withdraw = join(folder, 'withdraw');
   writeFileSync(withdraw, '0\n');
   writeFileSync(join(folder, 'lun'), Buffer.alloc(1 << 20));
-  lun = execFileSync('losetup', ['--find', '--show', join(folder, 'lun')], { encoding: 'utf8' }).trim();
+  lun = attachLoop(join(folder, 'lun'));
 });
 
 afterEach(() => {

@@ -5,6 +5,7 @@
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, readdirSync, rmSync, symlinkSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { attachLoop } from '../support/loop-devices.ts';
 
 const extent = 4 << 20;
 /** Bytes of each volume. */
@@ -32,11 +33,7 @@ export function makeVolumeGroup(folder: string, volumes: readonly string[]): Vol
   mkdirSync(shown);
   mkdirSync('/dev/mapper', { recursive: true });
   const loops = volumes.map((_, index) =>
-    execFileSync(
-      'losetup',
-      ['--find', '--show', '--offset', String(index * size), '--sizelimit', String(size), device],
-      { encoding: 'utf8' },
-    ).trim(),
+    attachLoop(device, '--offset', String(index * size), '--sizelimit', String(size)),
   );
   // As device-mapper names them, which is how images on LVM know their parents.
   const nodes = volumes.map((volume, index) => {

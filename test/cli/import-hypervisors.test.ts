@@ -22,6 +22,7 @@ import type { Volume } from '../../src/smapi/interface.ts';
 import { checkConsistent } from '../support/consistency.ts';
 import { read } from '../support/disk.ts';
 import { long } from '../support/long.ts';
+import { attachLoop } from '../support/loop-devices.ts';
 import { makeVhd } from '../support/vhd-image.ts';
 import { imageOf } from '../support/volume-host.ts';
 import { importFrom, makeHost, volumesOf } from './import-host.ts';
@@ -358,9 +359,7 @@ it('imports a differencing VHD on a fixed one, and qcow2 from a block device', a
   makeVhd(child, new Map([[1, Buffer.alloc(512, 1)]]));
   const image = convert('../device', 'qcow2');
   truncateSync(image, 4 * MiB);
-  const device = execFileSync('losetup', ['--find', '--show', '--read-only', image], {
-    encoding: 'utf8',
-  }).trim();
+  const device = attachLoop(image, '--read-only');
   host.defer(() => void execFileSync('losetup', ['--detach', device]));
   expect((await importFrom(host, device)).stderr).toContain('make a link to it');
   symlinkSync(device, at('volume'));

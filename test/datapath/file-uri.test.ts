@@ -11,6 +11,7 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
+import { attachLoop } from '../support/loop-devices.ts';
 import { forgetBackingFormat } from '../support/qcow2-options.ts';
 import { Host, useFolder } from './host.ts';
 
@@ -52,7 +53,7 @@ describe('a file URI', () => {
 
   it('of a block device is that device, also when it is gone', async () => {
     const host = newHost();
-    const device = execFileSync('losetup', ['--find', '--show', newRaw('lun')], { encoding: 'utf8' }).trim();
+    const device = attachLoop(newRaw('lun'));
     const uri = `file://${device}`;
     let isThere = true;
     const unplug = () => {

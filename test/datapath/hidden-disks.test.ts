@@ -4,6 +4,7 @@ import { existsSync, mkdirSync, readFileSync, realpathSync, truncateSync, writeF
 import { basename, join } from 'node:path';
 import { expect, it } from 'vitest';
 import { singleProcess } from '../support/installation.ts';
+import { attachLoop } from '../support/loop-devices.ts';
 import { Host, loopsBelow, useFolder } from './host.ts';
 
 const folder = useFolder();
@@ -53,7 +54,7 @@ it("LVM and udev read the host's own loop device, but not that of a guest", asyn
   const link = await host.device(uri);
   await host.call('Datapath.activate', { uri, domain: '1' });
   const guest = realpathSync(link);
-  const own = execFileSync('losetup', ['--find', '--show', newImage('own.raw')], { encoding: 'utf8' }).trim();
+  const own = attachLoop(newImage('own.raw'));
   folder.undo.push(() => {
     for (const loop of loopsBelow(folder.path)) execFileSync('losetup', ['--detach', loop]);
   });

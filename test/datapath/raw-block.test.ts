@@ -14,6 +14,7 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
+import { attachLoop } from '../support/loop-devices.ts';
 import { Host, useFolder } from './host.ts';
 
 const MiB = 1024 * 1024;
@@ -31,7 +32,7 @@ function newDevice(
   const file = join(folder.path, name);
   writeFileSync(file, '');
   truncateSync(file, 16 * MiB);
-  const device = execFileSync('losetup', ['--find', '--show', ...options, file], { encoding: 'utf8' }).trim();
+  const device = attachLoop(file, ...options);
   folder.undo.push(() => execFileSync('losetup', ['--detach', device]));
   return { device, file, uri: `raw+block://${device}` };
 }

@@ -23,6 +23,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
 import { eachPoint } from '../support/crash-matrix.ts';
+import { attachLoop } from '../support/loop-devices.ts';
 import { Host, isFree, loopAttribute, loopsBelow, useFolder } from './host.ts';
 
 const MiB = 1024 * 1024;
@@ -623,9 +624,7 @@ describe('filesystems', () => {
   function mountExt4(sectorSize: number): string {
     const mountPoint = join(folder.path, 'mount');
     const disk = newImage('array.raw', 64 * MiB).image;
-    const loop = execFileSync('losetup', ['--find', '--show', '--sector-size', String(sectorSize), disk], {
-      encoding: 'utf8',
-    }).trim();
+    const loop = attachLoop(disk, '--sector-size', String(sectorSize));
     folder.undo.push(() => {
       execFileSync('losetup', ['--detach', loop]);
     });

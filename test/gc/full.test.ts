@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { checkConsistent } from '../support/consistency.ts';
 import { fill, runs } from '../support/disk.ts';
+import { mountImage } from '../support/loop-devices.ts';
 import { VolumeHost } from '../support/volume-host.ts';
 import { collectGarbage } from './collector.ts';
 
@@ -17,7 +18,7 @@ function mountSmall(host: VolumeHost): void {
   ftruncateSync(fd, 64 << 20);
   closeSync(fd);
   execFileSync('mkfs.ext4', ['-q', '-b', '4096', '-m', '0', '-N', '64', image]);
-  execFileSync('mount', ['-o', 'loop', image, host.path]);
+  mountImage(image, host.path);
   host.defer(() => execFileSync('umount', [host.path]));
 }
 

@@ -7,6 +7,7 @@ import { mkdirSync, readFileSync, realpathSync, rmSync, truncateSync, writeFileS
 import { basename, join } from 'node:path';
 import type { ProbeResult } from '../../src/smapi/interface.ts';
 import { type FakeDisk, FakeSys } from '../iscsi/fake-sys.ts';
+import { attachLoop } from '../support/loop-devices.ts';
 import { VolumeHost } from '../support/volume-host.ts';
 import type { CallFailed } from '../support/xapi.ts';
 
@@ -66,9 +67,7 @@ esac
     const file = join(this.#host.folder, `lun-${this.#count}`);
     writeFileSync(file, '');
     truncateSync(file, size);
-    const devices = Array.from({ length: paths }, () =>
-      execFileSync('losetup', ['--find', '--show', file], { encoding: 'utf8' }).trim(),
-    );
+    const devices = Array.from({ length: paths }, () => attachLoop(file));
     this.#loops.push(...devices);
     // Other tests free loop devices, so a later one can have a lower number.
     const disks = devices.map((device) => basename(device)).toSorted((a, b) => numberOf(a) - numberOf(b));

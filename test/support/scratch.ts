@@ -7,6 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { listTgtdFolders } from '../../native/test/tgtd.ts';
 import { listMounts } from '../../src/mounts.ts';
 import { listFolder, listProcesses, readText } from '../../src/proc.ts';
+import { mountImage } from './loop-devices.ts';
 
 /** Bytes of its filesystem, which is in a sparse file. */
 const size = 64 * 2 ** 30;
@@ -24,7 +25,7 @@ function mountFilesystem(folder: string): void {
   writeFileSync(file, '');
   truncateSync(file, size);
   execFileSync('mkfs.ext4', ['-q', '-O', '^has_journal', '-E', 'nodiscard,lazy_itable_init', file]);
-  execFileSync('mount', ['-o', 'loop,discard,nobarrier,noinit_itable', file, folder]);
+  mountImage(file, folder, 'discard', 'nobarrier', 'noinit_itable');
 }
 
 /**

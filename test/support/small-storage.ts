@@ -2,6 +2,7 @@
 import { execFileSync } from 'node:child_process';
 import { rmSync, statfsSync, statSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { mountImage } from './loop-devices.ts';
 
 const MiB = 2 ** 20;
 
@@ -25,7 +26,7 @@ export function mountSmallStorage(file: string, folder: string, mebibytes = 2048
   writeFileSync(file, '');
   truncateSync(file, mebibytes * MiB);
   execFileSync('mkfs.ext4', ['-q', '-m', '0', '-E', 'lazy_itable_init=1', file]);
-  execFileSync('mount', ['-o', 'loop', file, folder]);
+  mountImage(file, folder);
   const ballast = join(folder, 'ballast');
   const free = (): number => {
     const { bavail, bsize } = statfsSync(folder);

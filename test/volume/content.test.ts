@@ -8,6 +8,7 @@ import type { Volume } from '../../src/smapi/interface.ts';
 import { checkConsistent } from '../support/consistency.ts';
 import { checkImageFile, fill, read, runs } from '../support/disk.ts';
 import { useImage } from '../support/image-user.ts';
+import { mountImage } from '../support/loop-devices.ts';
 import { imageOf, VolumeHost } from '../support/volume-host.ts';
 
 const size = 1n << 20n;
@@ -185,7 +186,7 @@ it('a copy for which there is no space says so, and leaves nothing', async () =>
   writeFileSync(image, '');
   truncateSync(image, 16 << 20);
   execFileSync('mkfs.ext4', ['-q', '-m', '0', image]);
-  execFileSync('mount', ['-o', 'loop', image, small.path]);
+  mountImage(image, small.path);
   small.defer(() => execFileSync('umount', [small.path]));
   await small.makeSr({ 'image-format': 'qcow2' });
   await host.call('SR.attach', {

@@ -2,6 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { closeSync, ftruncateSync, openSync, writeFileSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
+import { mountImage } from '../support/loop-devices.ts';
 import { VolumeHost } from '../support/volume-host.ts';
 
 /** Mounts a small ext4 where the SR goes. */
@@ -11,7 +12,7 @@ function mountSmall(host: VolumeHost): void {
   ftruncateSync(fd, 8 << 20);
   closeSync(fd);
   execFileSync('mkfs.ext4', ['-q', '-b', '4096', '-m', '0', '-N', '64', image]);
-  execFileSync('mount', ['-o', 'loop', image, host.path]);
+  mountImage(image, host.path);
   host.defer(() => execFileSync('umount', [host.path]));
 }
 

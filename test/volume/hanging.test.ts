@@ -4,6 +4,7 @@ import { readFileSync, truncateSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { expect, it } from 'vitest';
 import { entryFile } from '../support/installation.ts';
+import { mountImage } from '../support/loop-devices.ts';
 import { imageOf, VolumeHost } from '../support/volume-host.ts';
 import { CallFailed, datapathCaller, volumeCaller } from '../support/xapi.ts';
 
@@ -13,7 +14,7 @@ function mountHanging(host: VolumeHost): { hang: () => void; goOn: () => void } 
   writeFileSync(image, '');
   truncateSync(image, 64 << 20);
   execFileSync('mkfs.ext4', ['-q', image]);
-  execFileSync('mount', ['-o', 'loop', image, host.path]);
+  mountImage(image, host.path);
   host.defer(() => execFileSync('umount', [host.path]));
   let hangs = false;
   const goOn = (): void => {
