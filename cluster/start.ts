@@ -18,10 +18,10 @@ export interface Started {
 }
 
 /**
- * Starts corosync, waits some time for the other hosts, and starts dlm. From now on, both start at boot.
+ * Starts corosync and dlm, and waits some time for the other hosts. From now on, both start at boot.
  * Running services are left alone.
  *
- * dlm also starts without quorum, because it waits for quorum by itself.
+ * The wait comes last, because people interrupt it. The other hosts fence a host that runs corosync without dlm.
  *
  * @param timeout milliseconds to wait for quorum.
  * @throws PluginError `ClusterNotSetUp`, `LeftoverLockspace`, or what `startUnit` throws.
@@ -38,9 +38,9 @@ export async function startCluster(timeout = 15_000): Promise<Started> {
   await startUnit('corosync.service');
   // The monitor first, because dlm may have to fence as soon as there is quorum.
   await startUnit(monitorUnit);
-  const waitsFor = await waitForQuorum(timeout);
   await startUnit('dlm.service');
   await setStartsAtBoot(['corosync.service', monitorUnit, 'dlm.service'], true);
+  const waitsFor = await waitForQuorum(timeout);
   return waitsFor === undefined ? {} : { waitsFor };
 }
 

@@ -1,5 +1,14 @@
 /** `gfs2-sr cluster set-up` by whole calls, on a host with a network, an /etc and a kernel of its own. */
-import { chmodSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
+import {
+  chmodSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
@@ -186,3 +195,18 @@ it.each(['stop', 'leave'])(
     }
   },
 );
+
+it('leaves a running dlm that starts at boot, if the start is interrupted while it waits for quorum', async () => {
+  await setUp(configuration);
+  const stopped = ['loaded', 'inactive', 'dead'] as const;
+  await using bus = await startFakeSystemd({
+    units: { 'corosync.service': stopped, 'gfs2-sr-pool.service': stopped, 'dlm.service': stopped },
+  });
+  mkdirSync(join(folder, 'bin'));
+  // The first question about the quorum presses Ctrl-C.
+  writeFileSync(join(folder, 'bin/corosync-quorumtool'), '#!/bin/sh\nkill -INT $PPID\n', { mode: 0o755 });
+  const path = `PATH=${folder}/bin:${process.env.PATH}`;
+  await runOnHost(['env', path, ...clusterCommand('start')], '', bus);
+  expect(bus.calls).toContain('StartUnit dlm.service');
+  expect(bus.calls.join('\n')).toMatch(/^EnableUnitFiles .*dlm\.service/m);
+});
