@@ -1,5 +1,5 @@
 /** Controls a machine of a lab. */
-import { copyFileSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { appendFileSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type AttachDiskOptions, type Disk, diskXml } from './disk.ts';
 import { parseConsoleFile, parseInterfaces, type Virsh } from './domain.ts';
@@ -17,6 +17,9 @@ export interface MachineContext {
   connection(): Promise<SshConnection>;
   onProgress(text: string): void;
 }
+
+const earlierOf = (console: string): string => `${console}.earlier`;
+const readIfThere = (file: string): Buffer => (existsSync(file) ? readFileSync(file) : Buffer.alloc(0));
 
 /** A machine. It can run commands, and have faults such as a power cut. Get one from {@link Vagrant.machine}. */
 export class Machine {
@@ -62,6 +65,7 @@ export class Machine {
 
   /** Turns the power on again, and waits until the machine answers ssh. */
   async start(timeout?: number): Promise<void> {
+    await this.#keepConsole();
     await this.#context.virsh.run(['start', this.#id()]);
     this.#context.onProgress('power is on');
     await this.waitForSsh(timeout);
@@ -131,8 +135,7 @@ export class Machine {
 
   /** Reads the output of the serial console since the last start. */
   async console(): Promise<string> {
-    const file = await this.#consoleFile();
-    return existsSync(file) ? readFileSync(file, 'latin1') : '';
+    return readIfThere(await this.#consoleFile()).toString('latin1');
   }
 
   /** Reads the journal since the last start. */
@@ -142,7 +145,8 @@ export class Machine {
   }
 
   /**
-   * Writes `NAME-console.log` and `NAME-journal.log` into a folder. If a log cannot be read, its file has the reason.
+   * Writes `NAME-console.log` and `NAME-journal.log` into a folder. The console includes the runs before each {@link start}.
+   * If a log cannot be read, its file has the reason.
    * This does not throw, because logs are often needed of machines that do not answer.
    */
   async collectLogs(folder: string): Promise<void> {
@@ -150,10 +154,16 @@ export class Machine {
     const orWhy = (error: unknown): string => (error instanceof Error ? error.message : String(error));
     const console = join(folder, `${this.name}-console.log`);
     await this.#consoleFile()
-      .then((file) => copyFileSync(file, console))
+      .then((file) => writeFileSync(console, Buffer.concat([earlierOf(file), file].map(readIfThere))))
       .catch((error: unknown) => writeFileSync(console, `${orWhy(error)}\n`));
     const journal = await this.journal({ timeout: 30_000 }).catch(orWhy);
     writeFileSync(join(folder, `${this.name}-journal.log`), `${journal}\n`);
+  }
+
+  /** QEMU empties the console's file at a start, and it may show why the machine has stopped. */
+  async #keepConsole(): Promise<void> {
+    const file = parseConsoleFile(await this.#context.virsh.run(['dumpxml', this.#id()]));
+    if (file !== undefined) appendFileSync(earlierOf(file), readIfThere(file));
   }
 
   async #consoleFile(): Promise<string> {
