@@ -3,7 +3,7 @@
 import { lstatSync, realpathSync } from 'node:fs';
 import { basename, dirname, extname, resolve } from 'node:path';
 import { PluginError } from '../../src/smapi/errors.ts';
-import { tryRead } from '../../src/try-read.ts';
+import { tryReadStorage } from '../../src/try-read.ts';
 import { isUuid } from '../../src/uuid.ts';
 import { type Backing, formatDriver, type ImageFormat, isImageFormat } from '../index.ts';
 
@@ -94,7 +94,7 @@ function parentOf(
 /** Compares two folders. Their paths may differ because of links. */
 function isSameFolder(one: string, other: string): boolean {
   if (one === other) return true;
-  return tryRead(() => realpathSync(one) === realpathSync(other)) ?? false;
+  return tryReadStorage(() => realpathSync(one) === realpathSync(other)) ?? false;
 }
 
 /** The format by the extension of the file's name. The content is no evidence, because a guest may have written it. */

@@ -3,7 +3,7 @@
 import { listMerges } from '../../formats/locks/index.ts';
 import { sumOf } from '../../formats/tools/data-size.ts';
 import { posix } from '../../src/posix/index.ts';
-import { tryRead } from '../../src/try-read.ts';
+import { tryReadStorage } from '../../src/try-read.ts';
 import { findImage } from '../catalog/images.ts';
 import { type Intent, listIntents } from '../catalog/intents.ts';
 import type { CatalogReader } from '../catalog/locked.ts';
@@ -38,5 +38,5 @@ function readReserved(folder: string, image: Intent): number {
 
 /** The file of an intent may be missing. */
 function withImage<T>(folder: string, image: Intent, use: (fd: number) => T): T | undefined {
-  return tryRead(() => withFile(imageFile(folder, image), use));
+  return tryReadStorage(() => withFile(imageFile(folder, image), use));
 }
