@@ -20,7 +20,7 @@ const alone = [
 export default defineConfig({
   test: {
     tags: [
-      { name: 'long', description: 'left to make test-all: many rounds, or one more combination of a crash' },
+      { name: 'long', description: 'left to make test-all: many rounds, a slow variant, or one more crash' },
     ],
     globalSetup: 'test/support/set-up.ts',
     sequence: { sequencer: LongestFirst },

@@ -19,6 +19,7 @@ import type { Volume } from '../../src/smapi/interface.ts';
 import { serveFakePool } from '../pool/fake-pool.ts';
 import { checkConsistent } from '../support/consistency.ts';
 import { read } from '../support/disk.ts';
+import { long } from '../support/long.ts';
 import { forgetBackingFormat } from '../support/qcow2-options.ts';
 import { mountSmallStorage } from '../support/small-storage.ts';
 import { fillVhd, hasBlktap, needsBlktap, readVhd } from '../support/vhd.ts';
@@ -243,23 +244,27 @@ it('a disk in two files is refused, and one that builds on either gets the data 
   expect(read(volumes.get(child) as Volume).equals(Buffer.alloc(MiB, 2))).toBe(true);
 });
 
-it('whenever it is killed, nothing half-done is a disk, and the same command does the rest', async () => {
-  const { host, folder } = await makeHost();
-  using _ = host;
-  const names = makeQcow2Tree(folder);
-  for (const fault of ['intent', 'made', 'copied', 'frozen', 'rows']) {
-    const ended = await importFrom(host, folder, ['--yes'], { GFS2_SR_FAULT: `import.${fault}` });
-    expect(ended.signal, fault).toBe('SIGKILL');
-    expect((await volumesOf(host)).size, fault).toBe(fault === 'rows' ? names.length : 0);
-  }
-  expect(await importFrom(host, folder)).toMatchObject({ exitCode: 0 });
-  const volumes = await volumesOf(host);
-  expect(volumes.size).toBe(names.length);
-  for (const [name, volume] of volumes) {
-    expect(read(volume).equals(readQcow2(join(folder, `${name}.qcow2`))), name).toBe(true);
-  }
-  checkConsistent(host);
-});
+it(
+  'whenever it is killed, nothing half-done is a disk, and the same command does the rest',
+  long,
+  async () => {
+    const { host, folder } = await makeHost();
+    using _ = host;
+    const names = makeQcow2Tree(folder);
+    for (const fault of ['intent', 'made', 'copied', 'frozen', 'rows']) {
+      const ended = await importFrom(host, folder, ['--yes'], { GFS2_SR_FAULT: `import.${fault}` });
+      expect(ended.signal, fault).toBe('SIGKILL');
+      expect((await volumesOf(host)).size, fault).toBe(fault === 'rows' ? names.length : 0);
+    }
+    expect(await importFrom(host, folder)).toMatchObject({ exitCode: 0 });
+    const volumes = await volumesOf(host);
+    expect(volumes.size).toBe(names.length);
+    for (const [name, volume] of volumes) {
+      expect(read(volume).equals(readQcow2(join(folder, `${name}.qcow2`))), name).toBe(true);
+    }
+    checkConsistent(host);
+  },
+);
 
 it('what cannot be taken is named with the reason, and the rest is imported', async () => {
   const { host, folder } = await makeHost();

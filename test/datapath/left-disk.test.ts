@@ -12,6 +12,7 @@ import { collectGarbage, startCollector } from '../gc/collector.ts';
 import { fill } from '../support/disk.ts';
 import { serveFakeXenApi } from '../support/fake-xenapi.ts';
 import { Guest } from '../support/guest.ts';
+import { long } from '../support/long.ts';
 import { pendingTask } from '../support/tasks.ts';
 import { VolumeHost } from '../support/volume-host.ts';
 import { diskProcesses, Host } from './host.ts';
@@ -50,7 +51,7 @@ it('garbage collection ends it, so that other hosts get it', async () => {
   expect(diskProcesses(volumes.folder)).toEqual([]);
 });
 
-it('garbage collection ends it also while a merge takes long', async () => {
+it('garbage collection ends it also while a merge takes long', long, async () => {
   using volumes = new VolumeHost();
   const sr = await volumes.makeSr();
   const { key } = await volumes.makeVolume(32n << 20n);

@@ -4,6 +4,7 @@ import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, it } from 'vitest';
+import { long } from '../support/long.ts';
 import { FakeNbdKernel } from './fake-nbd-kernel.ts';
 import { useFolder } from './host.ts';
 
@@ -70,16 +71,20 @@ it('has spare devices beside those that are connected without a claim', async ()
   expect(kernel.exists(1007)).toBe(true);
 });
 
-it('gives each device to one disk, and never refuses xapi, while all take devices at once', async () => {
-  loadModule(24);
-  const rounds = 3_000;
-  const used = await Promise.all([
-    work('start-stop', rounds),
-    work('start-stop', rounds),
-    work('xapi', rounds),
-  ]);
-  expect(used.flat()).toHaveLength(2 * rounds);
-  // Devices are used again.
-  expect(new Set(used.flat()).size).toBeLessThan(10);
-  expect(readdirSync(join(folder.path, 'run/nbd'))).toEqual([]);
-});
+it(
+  'gives each device to one disk, and never refuses xapi, while all take devices at once',
+  long,
+  async () => {
+    loadModule(24);
+    const rounds = 3_000;
+    const used = await Promise.all([
+      work('start-stop', rounds),
+      work('start-stop', rounds),
+      work('xapi', rounds),
+    ]);
+    expect(used.flat()).toHaveLength(2 * rounds);
+    // Devices are used again.
+    expect(new Set(used.flat()).size).toBeLessThan(10);
+    expect(readdirSync(join(folder.path, 'run/nbd'))).toEqual([]);
+  },
+);

@@ -8,6 +8,7 @@ import type { Volume } from '../../src/smapi/interface.ts';
 import { imageFaultPoints } from '../../volume/trees/fault-points.ts';
 import { checkConsistent } from '../support/consistency.ts';
 import { fill, formatOf, runs } from '../support/disk.ts';
+import { long } from '../support/long.ts';
 import { VolumeHost } from '../support/volume-host.ts';
 import { diskProcesses, Host } from './host.ts';
 
@@ -104,7 +105,7 @@ describe.each(['raw', 'qcow2'])('a disk in %s that forgets what its VM has writt
     checkConsistent(host);
   });
 
-  it('starts after a start that was killed at any step', async () => {
+  it('starts after a start that was killed at any step', long, async () => {
     using host = new VolumeHost();
     const machine = await Machine.make(host, format);
     for (const fault of imageFaultPoints.clone) await machine.dieStarting(fault);

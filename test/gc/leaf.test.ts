@@ -11,6 +11,7 @@ import { eachPoint } from '../support/crash-matrix.ts';
 import { type Guest, guestBlock } from '../support/guest.ts';
 import { Guests } from '../support/guests.ts';
 import { useImage } from '../support/image-user.ts';
+import { long } from '../support/long.ts';
 import { mountSmallStorage } from '../support/small-storage.ts';
 import { hasBlktap } from '../support/vhd.ts';
 import { imageOf, VolumeHost } from '../support/volume-host.ts';
@@ -79,7 +80,7 @@ describe('a running disk', { timeout: 120_000 }, () => {
     await end(running, [4, 4, 4, 4]);
   });
 
-  it('is written all the time meanwhile, and the pass ends', async () => {
+  it('is written all the time meanwhile, and the pass ends', long, async () => {
     const running = await start();
     const { guest } = running;
     await guest.write(2, 0, size);
@@ -108,7 +109,7 @@ describe('a running disk', { timeout: 120_000 }, () => {
     await end(running, [1, 2, 2, 2]);
   });
 
-  it('goes on with the merge that it was started in the midst of', async () => {
+  it('goes on with the merge that it was started in the midst of', long, async () => {
     const { volume, guest } = await start();
     await guest.write(2, 0, 8 * MiB);
     await guests.stop(volume, guest);
@@ -151,7 +152,7 @@ describe('a running disk', { timeout: 120_000 }, () => {
     checkConsistent(host);
   });
 
-  it('gets no more images while those that it has cannot be merged', async () => {
+  it('gets no more images while those that it has cannot be merged', long, async () => {
     const running = await start();
     const { volume, guest } = running;
     const root = host.images().find((name) => !imageOf(volume).endsWith(name)) ?? '';
@@ -169,7 +170,7 @@ describe('a running disk', { timeout: 120_000 }, () => {
     await end(running, [3, 3, 3, 3]);
   });
 
-  it('keeps its images while a merge could fill the SR', async () => {
+  it('keeps its images while a merge could fill the SR', long, async () => {
     const storage = mountSmallStorage(join(host.folder, 'storage'), host.path);
     host.defer(storage.unmount);
     const running = await start();

@@ -106,7 +106,7 @@ describe("a guest's", () => {
     { merge: 'is complete', fault: undefined, format: 'raw' },
     { merge: 'died after it froze the image', fault: 'merge.frozen', format: 'qcow2' },
     { merge: 'died after it moved the volume', fault: 'merge.rows', format: 'raw' },
-  ])('activate follows the disk if a merge into a raw parent $merge', async ({ fault, format }) => {
+  ])('activate follows the disk if a merge into a raw parent $merge', long, async ({ fault, format }) => {
     using pool = await Pool.make('raw');
     await pool.makeGarbage();
     const before = await pool.stat();
@@ -181,6 +181,6 @@ async function migrateBesideCollectors(format: string, rounds: number): Promise<
 }
 
 describe.each(['qcow2', 'raw'])('beside garbage collection on both hosts, a disk on %s', (format) => {
-  it('migrates and keeps its writes', () => migrateBesideCollectors(format, 4));
+  it('migrates and keeps its writes', long, () => migrateBesideCollectors(format, 4));
   it('migrates many times', { ...long, timeout: 1_800_000 }, () => migrateBesideCollectors(format, 100));
 });

@@ -233,7 +233,7 @@ async function live(seed: number, weeks: number, type = 'thin'): Promise<void> {
   await life.end();
 }
 
-it('a disk has its bytes, its changed blocks and the space of its data', () => live(1, rare.length));
+it('a disk has its bytes, its changed blocks and the space of its data', long, () => live(1, rare.length));
 
 it.for(process.env.SEEDS?.split(',').map(Number) ?? [2, 3])(
   'the same for half a year, with the seed %i',

@@ -9,6 +9,7 @@ import { diskProcesses, Host } from '../datapath/host.ts';
 import { gfs2Sr } from '../support/command-line.ts';
 import { checkConsistent } from '../support/consistency.ts';
 import { fill, runs } from '../support/disk.ts';
+import { long } from '../support/long.ts';
 import { mountSmallStorage, type SmallStorage } from '../support/small-storage.ts';
 import { hasBlktap, needsBlktap, stopVhdUtil } from '../support/vhd.ts';
 import { VolumeHost } from '../support/volume-host.ts';
@@ -101,21 +102,25 @@ describe.each(['qcow2', 'vhd'])('a paused disk in %s', (format) => {
   );
 });
 
-it('a paused disk goes on when garbage collection has merged images of another, also if nobody watches any more', async () => {
-  const sr = await volumes.makeSr();
-  const { key } = await makeFilled(192);
-  const snapshot = await volumes.call('Volume.snapshot', { sr, key });
-  fill(await volumes.call('Volume.stat', { sr, key }), 2, 0, 192 * MiB);
-  await whilePaused('qcow2', async () => {
-    await volumes.call('Volume.destroy', { sr, key: snapshot.key });
-    const watcher = Number(
-      readFileSync(join(volumes.environment.GFS2_SR_RUN_DIR, 'free-space/watcher'), 'utf8'),
-    );
-    const parent = /^PPid:\s*(\d+)/m.exec(readFileSync(`/proc/${watcher}/status`, 'utf8'))?.[1];
-    for (const pid of [Number(parent), watcher]) process.kill(pid, 'SIGKILL');
-    expect(await collectGarbage(volumes)).toBe(`${sr}: 1 images merged\n`);
-  });
-});
+it(
+  'a paused disk goes on when garbage collection has merged images of another, also if nobody watches any more',
+  long,
+  async () => {
+    const sr = await volumes.makeSr();
+    const { key } = await makeFilled(192);
+    const snapshot = await volumes.call('Volume.snapshot', { sr, key });
+    fill(await volumes.call('Volume.stat', { sr, key }), 2, 0, 192 * MiB);
+    await whilePaused('qcow2', async () => {
+      await volumes.call('Volume.destroy', { sr, key: snapshot.key });
+      const watcher = Number(
+        readFileSync(join(volumes.environment.GFS2_SR_RUN_DIR, 'free-space/watcher'), 'utf8'),
+      );
+      const parent = /^PPid:\s*(\d+)/m.exec(readFileSync(`/proc/${watcher}/status`, 'utf8'))?.[1];
+      for (const pid of [Number(parent), watcher]) process.kill(pid, 'SIGKILL');
+      expect(await collectGarbage(volumes)).toBe(`${sr}: 1 images merged\n`);
+    });
+  },
+);
 
 it.skipIf(!hasBlktap)(
   `a merge below a disk in vhd is given up when the disk resumes, and done by the next pass${needsBlktap}`,

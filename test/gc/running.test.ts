@@ -10,6 +10,7 @@ import { checkConsistent } from '../support/consistency.ts';
 import { eachPoint } from '../support/crash-matrix.ts';
 import type { Guest } from '../support/guest.ts';
 import { Guests } from '../support/guests.ts';
+import { long } from '../support/long.ts';
 import { hasBlktap, stopVhdUtil } from '../support/vhd.ts';
 import { VolumeHost } from '../support/volume-host.ts';
 import { collectGarbage, dieCollecting, gcStatus, startCollector } from './collector.ts';
@@ -132,7 +133,7 @@ describe.each(formats)('of disks in %s', (format) => {
       checkConsistent(host);
     });
 
-    it('are given up to who needs them, and to a snapshot, and go on being merged later', async () => {
+    it('are given up to who needs them, and to a snapshot, and go on being merged later', long, async () => {
       const running = await makeGarbage(manyBlocks);
       const clone = await host.call('Volume.clone', { sr, key: running.volume.key });
       const collected = await startSlowly();
@@ -152,7 +153,7 @@ describe.each(formats)('of disks in %s', (format) => {
       checkConsistent(host);
     });
 
-    it('do not keep the disk from being let go, and are merged without it then', async () => {
+    it('do not keep the disk from being let go, and are merged without it then', long, async () => {
       const running = await makeGarbage(manyBlocks);
       const collected = await startSlowly();
       await guests.stop(running.volume, running.guest);

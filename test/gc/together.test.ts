@@ -7,6 +7,7 @@ import { expect, it } from 'vitest';
 import { readQcow2Header } from '../../formats/qcow2/header.ts';
 import { checkConsistent } from '../support/consistency.ts';
 import { fill, read, runs } from '../support/disk.ts';
+import { long } from '../support/long.ts';
 import { pendingTask } from '../support/tasks.ts';
 import { VolumeHost } from '../support/volume-host.ts';
 import { collectGarbage, gcStatus, runCollector, startCollector } from './collector.ts';
@@ -50,7 +51,7 @@ it('is done once by two hosts that collect at the same time, and each merge by o
   checkConsistent(host);
 });
 
-it('gives way to a call that needs the images, and goes on another time', async () => {
+it('gives way to a call that needs the images, and goes on another time', long, async () => {
   using host = new VolumeHost();
   const sr = await host.makeSr({ 'image-format': 'qcow2' });
   const key = await makeGarbage(host, size / 2);
@@ -72,7 +73,7 @@ it('gives way to a call that needs the images, and goes on another time', async 
   checkConsistent(host);
 });
 
-it('gives way to all who need the images, not to the first alone', async () => {
+it('gives way to all who need the images, not to the first alone', long, async () => {
   using host = new VolumeHost();
   const sr = await host.makeSr({ 'image-format': 'qcow2' });
   const key = await makeGarbage(host, size / 2);

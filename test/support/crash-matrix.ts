@@ -7,16 +7,19 @@ interface Extent {
 }
 
 interface Options {
-  /** If several matrices have the same points, `make test` tries each point in one of them. This is number `index` of `of`. */
+  /** If several matrices have the same points, `make test` tries other points in each. This is number `index` of `of`. */
   readonly index?: number;
   readonly of?: number;
   /** Whether the test does more in `make test-all`, which then repeats the entries of `make test`. */
   readonly hasExtent?: boolean;
 }
 
+/** `make test` tries one in so many crash points. */
+const stride = 3;
+
 /**
- * As `it.each`, for a matrix of crashes. `make test` tries each crash point in one of its combinations, which take turns.
- * `make test-all` tries the other combinations.
+ * As `it.each`, for a matrix of crashes. `make test` tries some crash points, each in one of its combinations, which take turns.
+ * `make test-all` tries all the rest.
  *
  * @param pointOf names an entry's crash point.
  */
@@ -28,7 +31,8 @@ export function eachPoint<T>(
   const points = [...new Set(matrix.map(pointOf))];
   const chosen = points.flatMap((point, index) => {
     const entries = matrix.filter((entry) => pointOf(entry) === point);
-    return index % of === own ? [entries[Math.floor(index / of) % entries.length] as T] : [];
+    const turn = (index - own) / (of * stride);
+    return Number.isInteger(turn) ? [entries[turn % entries.length] as T] : [];
   });
   const rest = matrix.filter((entry) => hasExtent || !chosen.includes(entry));
   return (name, work) => {

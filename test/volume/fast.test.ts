@@ -151,7 +151,7 @@ it('running disks, snapshots and disks with limits are not converted', async () 
   expect(formatOf(await sr.guests.stat(volume))).toBe('qcow2');
 });
 
-it('a killed conversion leaves the disk whole and writable', async () => {
+it('a killed conversion leaves the disk whole and writable', long, async () => {
   const volume = await makeWritten();
   for (const point of convertFaultPoints) {
     const type = formatOf(await sr.guests.stat(volume)) === 'raw' ? 'thin' : 'fast';

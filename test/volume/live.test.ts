@@ -10,6 +10,7 @@ import { eachPoint } from '../support/crash-matrix.ts';
 import { checkImageFile } from '../support/disk.ts';
 import { Guests } from '../support/guests.ts';
 import { isUsable } from '../support/image-user.ts';
+import { long } from '../support/long.ts';
 import { hasBlktap } from '../support/vhd.ts';
 import { imageOf, VolumeHost } from '../support/volume-host.ts';
 
@@ -204,23 +205,27 @@ describe.each(formats)('disks in %s', (format) => {
     );
   });
 
-  it('a clone of a running disk that is killed on its way is there or not, and so are its images', async () => {
-    const volume = await volumes.makeVolume(BigInt(4 * MiB));
-    const guest = await guests.start(volume);
-    await guest.write(1, 0);
-    for (const fault of faultsOf('live-clone')) {
-      await volumes.die(fault, 'Volume.clone', { sr, key: volume.key });
-      // Also under a disk that the call left paused, until this host's watcher sees it.
+  it(
+    'a clone of a running disk that is killed on its way is there or not, and so are its images',
+    long,
+    async () => {
+      const volume = await volumes.makeVolume(BigInt(4 * MiB));
+      const guest = await guests.start(volume);
       await guest.write(1, 0);
-    }
-    const clone = await volumes.call('Volume.clone', { sr, key: volume.key });
-    await guest.write(2, 0);
-    await guests.stop(volume, guest);
-    expect(await guests.content(clone)).toEqual([1, 0, 0, 0]);
-    expect(await guests.content(volume)).toEqual([2, 0, 0, 0]);
-    checkConsistent(volumes);
-    await destroyAll();
-  });
+      for (const fault of faultsOf('live-clone')) {
+        await volumes.die(fault, 'Volume.clone', { sr, key: volume.key });
+        // Also under a disk that the call left paused, until this host's watcher sees it.
+        await guest.write(1, 0);
+      }
+      const clone = await volumes.call('Volume.clone', { sr, key: volume.key });
+      await guest.write(2, 0);
+      await guests.stop(volume, guest);
+      expect(await guests.content(clone)).toEqual([1, 0, 0, 0]);
+      expect(await guests.content(volume)).toEqual([2, 0, 0, 0]);
+      checkConsistent(volumes);
+      await destroyAll();
+    },
+  );
 
   it('a disk whose process was killed says so until it is let go, and has all that was flushed', async () => {
     const volume = await volumes.makeVolume(BigInt(4 * MiB));

@@ -7,6 +7,7 @@ import { describe, expect, it } from 'vitest';
 import type { Volume } from '../../src/smapi/interface.ts';
 import { checkImageFile, fill, runs } from '../support/disk.ts';
 import { useImage } from '../support/image-user.ts';
+import { long } from '../support/long.ts';
 import { imageOf, VolumeHost } from '../support/volume-host.ts';
 
 const size = 1n << 20n;
@@ -99,7 +100,7 @@ describe.each(formats)('in an SR of %s images', (format) => {
     ]);
   });
 
-  it('trees of any shape keep their data, and their last volume takes all images with it', async () => {
+  it('trees of any shape keep their data, and their last volume takes all images with it', long, async () => {
     using host = new VolumeHost();
     const sr = await host.makeSr({ 'image-format': format });
     const root = await host.makeVolume(size);
