@@ -5,6 +5,7 @@ import type { Scenario } from './scenario.ts';
 import { becomeDom0 } from './support/dom0.ts';
 import { eventually } from './support/eventually.ts';
 import { callDies, commandDies, imageFaultPoints, putFaultPoints } from './support/fault-points.ts';
+import { stopGcTimers } from './support/gc-timers.ts';
 import type { Host } from './support/host.ts';
 import type { Volume } from './support/smapi.ts';
 import {
@@ -54,8 +55,7 @@ export const fastDisks: Scenario = {
     const both = [host(1), host(2)];
     await Promise.all(both.map((each) => becomeDom0(stage, each)));
     await stage.haveCluster();
-    await Promise.all(hosts.map((each) => each.exec(['systemctl', 'stop', 'gfs2-sr-gc.timer'])));
-    afterwards(() => Promise.all(hosts.map((each) => each.exec(['systemctl', 'start', 'gfs2-sr-gc.timer']))));
+    await stopGcTimers(stage);
     const sr = await temporarySr(stage, host(1), lun, 'the SR of scenario fast-disks', 'fast');
     await attachSr(hosts, sr);
     for (const each of both) afterwards((await putFaultPoints(each)).remove);

@@ -4,6 +4,7 @@ import { handOver } from './images/hand-over.ts';
 import { mergeThroughPowerCut } from './images/merge.ts';
 import { branchTogether } from './images/tree.ts';
 import type { Scenario } from './scenario.ts';
+import { collectByThemselves } from './support/gc-timers.ts';
 import type { Host } from './support/host.ts';
 import { attachSr, detachSr, type Sr } from './support/sr.ts';
 import { temporarySr } from './support/temporary-sr.ts';
@@ -38,12 +39,6 @@ export const images: Scenario = {
     });
   },
 };
-
-async function collectByThemselves(hosts: readonly Host[], wanted: boolean): Promise<void> {
-  await Promise.all(
-    hosts.map((host) => host.exec(['systemctl', wanted ? 'start' : 'stop', 'gfs2-sr-gc.timer'])),
-  );
-}
 
 async function checkSr(host: Host, { uuid }: Sr): Promise<string> {
   const { exitCode, stdout, stderr } = await host.exec(['gfs2-sr', 'sr', 'check', uuid], {

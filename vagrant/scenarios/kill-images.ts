@@ -5,6 +5,7 @@ import { mergeCases } from './kill-images/merges.ts';
 import { Tree } from './kill-images/tree.ts';
 import type { Scenario } from './scenario.ts';
 import { callDies, commandDies, imageFaultPoints, putFaultPoints } from './support/fault-points.ts';
+import { stopGcTimers } from './support/gc-timers.ts';
 import { attachSr } from './support/sr.ts';
 import { temporarySr } from './support/temporary-sr.ts';
 
@@ -27,9 +28,7 @@ export const killImages: Scenario = {
     const [dying, next] = [host(1), host(2)];
     const { remove } = await putFaultPoints(dying);
     afterwards(remove);
-    const timers = (verb: string) => hosts.map((each) => each.exec(['systemctl', verb, 'gfs2-sr-gc.timer']));
-    await Promise.all(timers('stop'));
-    afterwards(() => Promise.all(timers('start')));
+    await stopGcTimers(stage);
     const { images, merges } = await imageFaultPoints();
     assert.deepEqual(Object.keys(cases).sort(), Object.keys(images).sort(), 'calls that are not tried');
     let deaths = 0;

@@ -4,6 +4,7 @@ import type { Scenario, Stage } from './scenario.ts';
 import { completeCluster, startCluster } from './support/cluster.ts';
 import { eventually } from './support/eventually.ts';
 import { callDies, commandDies, imageFaultPoints, putFaultPoints } from './support/fault-points.ts';
+import { stopGcTimers } from './support/gc-timers.ts';
 import type { Host } from './support/host.ts';
 import type { Volume } from './support/smapi.ts';
 import { type ActiveDisk, activate, activateReadOnly, attachSr, detachSr, type Sr } from './support/sr.ts';
@@ -32,8 +33,7 @@ export const live: Scenario = {
   async run(stage) {
     const { hosts, host, target, step, afterwards } = stage;
     await stage.haveCluster();
-    await Promise.all(hosts.map((each) => each.exec(['systemctl', 'stop', 'gfs2-sr-gc.timer'])));
-    afterwards(() => Promise.all(hosts.map((each) => each.exec(['systemctl', 'start', 'gfs2-sr-gc.timer']))));
+    await stopGcTimers(stage);
     const sr = await temporarySr(stage, host(1), lun, 'the SR of scenario l', 'qcow2');
     await attachSr(hosts, sr);
     const volume = await createVolume(host(1), sr, 'written', 16);

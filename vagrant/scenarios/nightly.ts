@@ -4,6 +4,7 @@ import type { Scenario, Stage } from './scenario.ts';
 import { formCluster, stopCluster } from './support/cluster.ts';
 import { becomeDom0 } from './support/dom0.ts';
 import { eventually } from './support/eventually.ts';
+import { stopGcTimers } from './support/gc-timers.ts';
 import type { Host } from './support/host.ts';
 import type { Volume } from './support/smapi.ts';
 import { type ActiveDisk, activate, attachSr, detachSr, type Sr } from './support/sr.ts';
@@ -38,8 +39,7 @@ export const nightly: Scenario = {
     afterwards(() => stopCluster(host(1)));
     // An emulated dom0 starts its dlm so late that a power switch would fence it.
     await stage.step('a cluster that fences by the storage', () => formCluster(hosts, 'storage', 30_000));
-    await Promise.all(hosts.map((each) => each.exec(['systemctl', 'stop', 'gfs2-sr-gc.timer'])));
-    afterwards(() => Promise.all(hosts.map((each) => each.exec(['systemctl', 'start', 'gfs2-sr-gc.timer']))));
+    await stopGcTimers(stage);
     const { mebibytes } = await target.lun(lun);
     afterwards(() => target.resize(lun, mebibytes));
     await target.resize(lun, lunSize);

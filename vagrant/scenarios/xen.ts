@@ -3,6 +3,7 @@ import type { Scenario, Stage } from './scenario.ts';
 import { setUpCluster, startCluster } from './support/cluster.ts';
 import { readDigest, writeData } from './support/data.ts';
 import { becomeDom0 } from './support/dom0.ts';
+import { stopGcTimers } from './support/gc-timers.ts';
 import type { Host } from './support/host.ts';
 import type { Volume } from './support/smapi.ts';
 import {
@@ -35,6 +36,7 @@ export const xen: Scenario = {
     await setUpCluster(dom0, hosts);
     await startCluster(dom0);
     await stage.haveCluster();
+    await stopGcTimers(stage);
     let guest: XenGuest | undefined;
     await step('a guest without disks', async () => {
       guest = await XenGuest.start(dom0, 'guest');
