@@ -24,6 +24,8 @@ export type HostProcess = ChildProcessByStdio<Writable, Readable, null>;
 
 /** Hosts are numbered from 1, which is also their number in corosync. */
 export interface CorosyncNetwork extends AsyncDisposable {
+  /** Corosync's token timeout, in milliseconds. */
+  readonly token: number;
   /** Starts a program, which finds libcpg and corosync's tools, and whose errors are this process's. */
   spawn(host: number, command: string, args: readonly string[]): HostProcess;
   /** Runs one to its end, such as `corosync-quorumtool`, which is not installed either. */
@@ -71,7 +73,7 @@ class Network implements CorosyncNetwork {
   readonly #processes = new Set<ChildProcess>();
   readonly #corosyncs = new Map<number, Corosync>();
   readonly #hosts: readonly number[];
-  readonly #token: number;
+  readonly token: number;
   readonly #links: number;
   readonly #members: readonly number[];
   /** Processes whose namespaces are those of the switch (0) and of the hosts. */
@@ -80,7 +82,7 @@ class Network implements CorosyncNetwork {
   constructor(count: number, token: number, members: number, links: number) {
     this.#hosts = Array.from({ length: count }, (_, index) => index + 1);
     this.#members = this.#hosts.slice(0, members);
-    this.#token = token;
+    this.token = token;
     this.#links = links;
   }
 
@@ -237,7 +239,7 @@ class Network implements CorosyncNetwork {
       name: `host${id}`,
       addresses: [addressOf(id), secondAddressOf(id)].slice(0, this.#links),
     }));
-    return formTestConf({ name: 'test', token: this.#token, nodes });
+    return formTestConf({ name: 'test', token: this.token, nodes });
   }
 }
 

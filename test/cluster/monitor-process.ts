@@ -26,11 +26,12 @@ interface Answer {
 export class MonitorProcess {
   readonly #process: HostProcess;
   readonly #answers: AsyncIterator<string>;
+  #reset: Answer = { line: '', name: 'Reset' };
   readonly end: Promise<number | null>;
 
   /** @param uuid of a host with high availability. */
   constructor(network: CorosyncNetwork, number: number, port: string, count: number, uuid = '') {
-    const args = [program('monitored-host.ts'), storageAddress, port, `${count}`, uuid];
+    const args = [program('monitored-host.ts'), storageAddress, port, `${count}`, `${network.token}`, uuid];
     this.#process = network.spawn(number, 'env', [
       'GFS2_SR_RUN_DIR=/run/gfs2-iscsi-sr',
       process.execPath,
@@ -45,7 +46,9 @@ export class MonitorProcess {
   async ask(request: Request | string): Promise<Answer> {
     this.#process.stdin.write(`${typeof request === 'string' ? request : JSON.stringify(request)}\n`);
     const { value, done } = await this.#answers.next();
-    return done === true ? { line: '', name: 'Reset' } : (JSON.parse(value) as Answer);
+    const answer = done === true ? this.#reset : (JSON.parse(value) as Answer);
+    if (answer.name === 'Reset') this.#reset = answer;
+    return answer;
   }
 
   /** Guards both LUNs, as soon as the host is in touch with the cluster. */

@@ -1,5 +1,5 @@
 /**
- * A host's monitor, with the real corosync and the real target, and without a kernel: `monitored-host.ts PORTAL PORT HOSTS [UUID]`. Its paths are
+ * A host's monitor, with the real corosync and the real target, and without a kernel: `monitored-host.ts PORTAL PORT HOSTS TOKEN [UUID]`. Its paths are
  * sessions of its own, and a reset ends the process with code 9. Each line of its input is a request, `write N`, `held`, `shut down [MOUNTED LUN]`, `gone HOST`, `lose dlm`, `lose all paths`, `lose a path` or `find it`; each is
  * answered by a line of JSON.
  */
@@ -13,9 +13,10 @@ import { Monitor } from '../../cluster/monitor/monitor.ts';
 import { leaveAtShutdown } from '../../cluster/monitor/shutdown.ts';
 import { timesOf } from '../../cluster/witness/times.ts';
 import { addFakeHa } from '../ha/fake-ha-host.ts';
+import { fakeReset, recordDecision } from './fake-reset.ts';
 import { SessionPath } from './lun-hosts.ts';
 
-const [host = '', port, hosts, uuid] = process.argv.slice(2);
+const [host = '', port, hosts, token, uuid] = process.argv.slice(2);
 const name = `host-${process.pid}`;
 const paths = new Map<string, readonly SessionPath[]>(
   await Promise.all(
@@ -34,7 +35,7 @@ let hasLeftoverLocks = false;
 const monitor = new Monitor({
   guarded: guardedLuns,
   ...{ setConsensus, stopWaiting, askHeard, expectVotes },
-  times: { ...timesOf(1_000), gap: 12_000, watchdog: 1_000 },
+  times: { ...timesOf(Number(token)), gap: 12_000, watchdog: 1_000 },
   hasPowerFencing: false,
   outlivesGap: () => true,
   holdDlm: () => {},
@@ -57,7 +58,8 @@ const monitor = new Monitor({
   tellFenced: () => {},
   isUndecided: async () => false,
   hasLeftoverLocks: async () => hasLeftoverLocks,
-  reset: () => process.exit(9),
+  record: recordDecision,
+  reset: fakeReset,
 });
 const { signal } = new AbortController();
 const ha = uuid ? await addFakeHa(monitor, uuid, signal) : undefined;

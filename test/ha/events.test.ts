@@ -14,6 +14,14 @@ async function elect(hosts: readonly FakeXapi[]): Promise<FakeXapi> {
   return winners[0] as FakeXapi;
 }
 
+/** Asks for a fence until it succeeds, as dlm does. */
+function fence({ monitor }: FakeXapi, host: number): Promise<void> {
+  return eventually(async () => {
+    const { name, message } = await monitor.ask({ call: 'fence', host });
+    expect(name, message).toBeUndefined();
+  });
+}
+
 function awaitLive(observer: FakeXapi, hosts: readonly number[]): Promise<void> {
   return eventually(async () => expect(await observer.hostsWith('liveness')).toEqual(hosts));
 }
@@ -29,9 +37,7 @@ describe.concurrent('lost hosts', () => {
       await pool.network.cut(3);
       await three.monitor.ask('lose all paths');
       await pool.network.settled([1, 2]);
-      await eventually(async () =>
-        expect((await one.monitor.ask({ call: 'fence', host: 3 })).name).toBeUndefined(),
-      );
+      await fence(one, 3);
       await awaitLive(one, [1, 2]);
       expect(three.monitor.exitCode).toBe(9);
       await three.powerOff();
@@ -60,9 +66,7 @@ describe.concurrent('lost hosts', () => {
     await pool.network.cut(1);
     expect(await two.call('ha_propose_master')).toBe('FALSE');
     await pool.network.settled([2, 3]);
-    await eventually(async () =>
-      expect((await two.monitor.ask({ call: 'fence', host: 1 })).name).toBeUndefined(),
-    );
+    await fence(two, 1);
     const winner = await elect([two, three]);
     expect(one.monitor.exitCode).toBe(9);
     await one.powerOff();

@@ -10,10 +10,10 @@ import { stateFiles } from '../../cluster/ha/state-files.ts';
 import { followXapi } from '../../cluster/ha/xapi-health.ts';
 import { parseXhadConf } from '../../cluster/ha/xhad-conf.ts';
 import type { Monitor } from '../../cluster/monitor/monitor.ts';
+import { fakeReset } from '../cluster/fake-reset.ts';
 
 const read = (name: string): string => readFileSync(`/run/${name}`, 'utf8');
 const has = (name: string): boolean => existsSync(`/run/${name}`);
-const reset = (): never => process.exit(9);
 
 export async function addFakeHa(
   monitor: Monitor,
@@ -31,7 +31,7 @@ export async function addFakeHa(
       if (has('no-watchdog')) throw new Error('there is none');
     },
     isAllStorageFenced: async () => true,
-    reset,
+    reset: fakeReset,
   });
   const xapi = {
     interval: 200,
@@ -40,7 +40,7 @@ export async function addFakeHa(
     start: async () => appendFileSync('/run/xapi-starts', 'start\n'),
   };
   void ha.follow(signal);
-  void followXapi(ha, xapi, reset, signal);
+  void followXapi(ha, xapi, fakeReset, signal);
   await serveScripts(ha.scripts);
   return ha;
 }
