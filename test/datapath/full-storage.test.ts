@@ -8,7 +8,6 @@ import { describe, expect, it, vi } from 'vitest';
 import { hasWaitingWrites, waitForSpace } from '../../datapath/preloaded/library.ts';
 import { FakeFilesystem } from '../support/fake-filesystem.ts';
 import { entryFile } from '../support/installation.ts';
-import { long } from '../support/long.ts';
 import { mountSmallStorage, type SmallStorage } from '../support/small-storage.ts';
 import { hasBlktap, needsBlktap } from '../support/vhd.ts';
 import { hasWritten, startBusyWriter, startWriter, type Writer } from '../support/writer.ts';
@@ -170,16 +169,15 @@ describe('where nobody pauses it, a disk waits for space all the same', () => {
     expect(hasWritten(await disks.host.socket(uri), 7, 48)).toBe(true);
   };
 
-  it('in qcow2, while a call on it is asleep', long, () => expectWaiting('qcow2', sleepWithRecord));
-  it('in qcow2, when the watcher was killed with what starts it again', long, () =>
-    expectWaiting('qcow2', killWatcher),
-  );
+  it('in qcow2, while a call on it is asleep', () => expectWaiting('qcow2', sleepWithRecord));
+  it('in qcow2, when the watcher was killed with what starts it again', () =>
+    expectWaiting('qcow2', killWatcher));
   it.skipIf(!hasBlktap)(`in vhd, when they were killed${needsBlktap}`, () =>
     expectWaiting('vhd', killWatcher),
   );
 });
 
-it('a disk that runs on full storage is not grown, and goes on', long, async () => {
+it('a disk that runs on full storage is not grown, and goes on', async () => {
   const disks = disksOf('qcow2');
   const uri = await disks.run('disk');
   await killWatcher(disks.host);
@@ -238,7 +236,7 @@ it('space that a disk has waited for reads as zeros, whatever was stored there',
 });
 
 describe('the watcher', () => {
-  it.each(['it', 'what starts it again, too'])('when %s is killed, has a successor', long, async (what) => {
+  it.each(['it', 'what starts it again, too'])('when %s is killed, has a successor', async (what) => {
     const disks = disksOf('qcow2');
     disks.storage.leave(220);
     const uri = await disks.run('disk');
@@ -268,7 +266,7 @@ describe('the watcher', () => {
     expect(new Set(threads.match(/SCHED_\w+/g))).toEqual(new Set(['SCHED_RR']));
   });
 
-  it('pauses the disks of the filesystem that is full, and no others', long, async () => {
+  it('pauses the disks of the filesystem that is full, and no others', async () => {
     const full = disksOf('qcow2');
     const free = disksOf('qcow2', 'other', full.host);
     full.storage.leave(220);
@@ -281,7 +279,7 @@ describe('the watcher', () => {
     await expectAllWritten(full, paused, waiting);
   });
 
-  it('sees to others while one filesystem hangs', long, async () => {
+  it('sees to others while one filesystem hangs', async () => {
     const full = disksOf('qcow2');
     const hanging = disksOf('qcow2', 'hanging', full.host);
     await hanging.run('hanging');
@@ -299,7 +297,7 @@ describe('the watcher', () => {
     }
   });
 
-  it('lives as long as a disk is written, and no longer', long, async () => {
+  it('lives as long as a disk is written, and no longer', async () => {
     const host = newHost('qcow2');
     const image = join(folder.path, 'disk');
     execFileSync('qemu-img', ['create', '-q', '-f', 'qcow2', image, '64M']);

@@ -173,7 +173,7 @@ async function snapshotAgainAndAgain(rounds: number): Promise<void> {
   checkConsistent(host);
 }
 
-it('a running disk keeps its lock and its data in 2 rounds', long, () => snapshotAgainAndAgain(2));
+it('a running disk keeps its lock and its data in 2 rounds', () => snapshotAgainAndAgain(2));
 it(
   `a running disk keeps its lock and its data in ${manyRounds} rounds`,
   {
