@@ -10,7 +10,7 @@ import { isShuttingDown } from '../../src/systemd/shutdown.ts';
 import { defaultToken } from '../configuration.ts';
 import { askCorosync } from '../corosync.ts';
 import { configuredHosts, tokenOf } from '../corosync-conf.ts';
-import { askHeard, expectVotes, setConsensus, stopWaiting } from '../corosync-controls.ts';
+import { askHeard, askStalls, expectVotes, setConsensus, stopWaiting } from '../corosync-controls.ts';
 import { setCorosyncPriorities } from '../corosync-priority.ts';
 import { askDlm, dlmDaemon, holdDlm, kernelLockspaces } from '../dlm.ts';
 import { outlivesGap } from '../dlm-port.ts';
@@ -33,7 +33,7 @@ export const kernelHost: Host = {
   // Other settings need a restart of the cluster, and so of the monitor.
   times: timesOf(tokenOf(readText(hostFiles.corosyncConf) ?? '') ?? defaultToken),
   hasPowerFencing: hasPowerFencing(),
-  ...{ setConsensus, stopWaiting, askHeard, expectVotes, outlivesGap, holdDlm },
+  ...{ setConsensus, stopWaiting, askHeard, askStalls, expectVotes, outlivesGap, holdDlm },
   guarded: guardedLuns,
   joinGroup: joinMonitors,
   askCluster,

@@ -88,6 +88,7 @@ export class Monitor {
       try {
         await using group = await this.#host.joinGroup();
         await this.#learn();
+        this.#contact.ring.recallFreeze();
         this.#contact.peers = new Peers(group, {
           updateHosts: (hosts) => this.#updateHosts(hosts),
           noteProbe: (from, sentAt, mounted) => {

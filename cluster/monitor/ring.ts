@@ -1,6 +1,7 @@
 /** Follows corosync's ring by probes, and changes how long it waits and how many votes it expects. */
 import { log } from '../../src/posix/log.ts';
 import { messageOf } from '../../src/text/error-message.ts';
+import type { Stall } from '../corosync-controls.ts';
 import type { Decision, RingFacts } from '../witness/facts.ts';
 import type { QuorumView } from '../witness/quorum-view.ts';
 import type { Times } from '../witness/times.ts';
@@ -14,6 +15,7 @@ export interface RingHost {
   stopWaiting(): Promise<void>;
   /** The hosts that corosync reaches by one network, or by any. */
   askHeard(link?: number): Promise<readonly number[]>;
+  askStalls(): Promise<readonly Stall[]>;
   /** Stops dlm_controld for a while, or lets it continue. */
   holdDlm(isHeld: boolean): void;
   /** Lowers the expected votes, which gives quorum to that many hosts. */
@@ -81,6 +83,15 @@ export class Ring implements Omit<RingFacts, 'configured' | 'expectedVotes' | 'i
     this.heard = [];
     this.heardSince = now;
     this.thawedAt = now;
+  }
+
+  /** Learns of a freeze from before this monitor's start. systemd replaces a monitor that was frozen for 30 s. */
+  recallFreeze(): void {
+    this.#attempt('corosync could not be asked for earlier freezes', async () => {
+      for (const { length, age } of await this.#host.askStalls())
+        if (length >= this.#host.times.late && age >= 0)
+          this.thawedAt = Math.max(this.thawedAt, performance.now() - age);
+    });
   }
 
   /**

@@ -28,6 +28,7 @@ export function startLoneMonitor({ hosts, self, guarded, pathsTo, registerUsers 
       leavePaths: nothing,
     },
     askHeard: async () => hosts,
+    askStalls: async () => [],
     configuredHosts: () => hosts,
     outlivesGap: () => true,
     hasLeftoverLocks: async () => false,

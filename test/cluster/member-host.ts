@@ -6,7 +6,13 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import { askCorosync } from '../../cluster/corosync.ts';
 import { configuredHosts } from '../../cluster/corosync-conf.ts';
-import { askHeard, expectVotes, setConsensus, stopWaiting } from '../../cluster/corosync-controls.ts';
+import {
+  askHeard,
+  askStalls,
+  expectVotes,
+  setConsensus,
+  stopWaiting,
+} from '../../cluster/corosync-controls.ts';
 import { joinGroup } from '../../cluster/group/index.ts';
 import { guardedLuns } from '../../cluster/guard/guarded-luns.ts';
 import { parseInvitation } from '../../cluster/members/invitation.ts';
@@ -39,7 +45,7 @@ async function adopt(record: MembersRecord): Promise<void> {
 }
 
 const monitor = new Monitor({
-  ...{ setConsensus, stopWaiting, askHeard, expectVotes },
+  ...{ setConsensus, stopWaiting, askHeard, askStalls, expectVotes },
   times: timesOf(1_000),
   hasPowerFencing: false,
   outlivesGap: () => true,

@@ -5,7 +5,13 @@
  */
 import { createInterface } from 'node:readline';
 import { askCorosync } from '../../cluster/corosync.ts';
-import { askHeard, expectVotes, setConsensus, stopWaiting } from '../../cluster/corosync-controls.ts';
+import {
+  askHeard,
+  askStalls,
+  expectVotes,
+  setConsensus,
+  stopWaiting,
+} from '../../cluster/corosync-controls.ts';
 import { joinGroup } from '../../cluster/group/index.ts';
 import { guardedLuns } from '../../cluster/guard/guarded-luns.ts';
 import type { Request } from '../../cluster/guard/requests.ts';
@@ -34,7 +40,7 @@ let gone: readonly number[] = [];
 let hasLeftoverLocks = false;
 const monitor = new Monitor({
   guarded: guardedLuns,
-  ...{ setConsensus, stopWaiting, askHeard, expectVotes },
+  ...{ setConsensus, stopWaiting, askHeard, askStalls, expectVotes },
   times: { ...timesOf(Number(token)), gap: 12_000, watchdog: 1_000 },
   hasPowerFencing: false,
   outlivesGap: () => true,

@@ -21,6 +21,9 @@ export interface Node {
   /** False after its end. */
   isUp: boolean;
   isFrozen: boolean;
+  frozenAt: number;
+  /** Its freezes of more than 80 % of the token's timeout. Each ends at a time of day. */
+  readonly stalls: { readonly length: number; readonly end: number }[];
   /** The members that this node knows. The members of one ring share this object. */
   ring: readonly Node[];
   consensus: number | undefined;
@@ -104,7 +107,17 @@ export class Corosync {
   start(id: number): void {
     const unset = { consensus: undefined, silentSince: undefined, gatherEnd: undefined, monitor: undefined };
     const lists = { answered: new Set<number>(), failed: new Set<Node>() };
-    const node: Node = { id, isUp: true, isFrozen: false, ring: [], echoEnd: 0, ...lists, ...unset };
+    const node: Node = {
+      id,
+      isUp: true,
+      isFrozen: false,
+      frozenAt: 0,
+      stalls: [],
+      ring: [],
+      echoEnd: 0,
+      ...lists,
+      ...unset,
+    };
     this.#nodes.set(id, node);
     this.#form([node]);
     this.#wake();
@@ -125,6 +138,10 @@ export class Corosync {
   freeze(id: number, isFrozen: boolean, { hasToken = false } = {}): void {
     const node = this.nodeOf(id);
     if (node === undefined) return;
+    const { now, step } = this.#clock;
+    if (!node.isFrozen) node.frozenAt = now;
+    const length = now - node.frozenAt;
+    if (!isFrozen && length > 0.8 * this.#token) node.stalls.push({ length, end: now + step });
     node.isFrozen = isFrozen;
     if (hasToken) node.echoEnd = this.#clock.now + tick / 2;
     this.#wake();
@@ -235,7 +252,7 @@ export class Corosync {
       .flatMap(({ ring }) => ring)
       .filter((each) => !nodes.some(({ id, failed }) => id === each.id || failed.has(each)));
     const due = nodes.filter(({ gatherEnd = now }) => gatherEnd <= now);
-    // One host that gives up on the silent ones tells all others. A host that has answered gets one more wait (force-gather.test.ts).
+    // One host that gives up on the silent ones tells all others. A host that has answered gets one more wait (corosync-rules.test.ts).
     const failed = missing.filter(({ id }) => due.some(({ answered }) => !answered.has(id)));
     if (failed.length === missing.length) this.#form(nodes);
     else if (due.length > 0) for (const node of nodes) this.#gatherAgain(node, failed);

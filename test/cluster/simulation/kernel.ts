@@ -85,6 +85,12 @@ export function kernelOf(pool: Pool, host: SimulatedHost, process: Process): Hos
       link === 0
         ? corosync.heardBy(id).filter((other) => host.hasManagement && pool.hosts[other - 1]?.hasManagement)
         : await tool(() => corosync.heardBy(id)),
+    async askStalls() {
+      await pool.clock.sleep(toolTime);
+      await running();
+      const stalls = corosync.nodeOf(id)?.stalls ?? [];
+      return stalls.map(({ length, end }) => ({ length, age: pool.clock.now + pool.clock.step - end }));
+    },
     expectVotes: (votes) => tool((node) => corosync.votes.expect(node, votes)),
     pathsTo: (scsiId) =>
       (host.paths.get(scsiId) ?? []).map((path) => ({

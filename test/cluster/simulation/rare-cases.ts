@@ -417,6 +417,21 @@ export const rareCases: Readonly<Record<string, Case>> = {
       await pool.clock.run(60_000);
     },
   },
+  'all hosts are upgraded during the freeze of the first one': {
+    ...resetsOne,
+    shape: { isUpgrading: true },
+    applies: ({ haTimeout }) => haTimeout === undefined,
+    async run(pool) {
+      const [victim, ...others] = pool.hosts as [SimulatedHost, ...SimulatedHost[]];
+      victim.freeze();
+      await pool.clock.run(500);
+      others.forEach(upgrade);
+      await pool.clock.run(23_500);
+      victim.thaw();
+      upgrade(victim);
+      await pool.clock.run(60_000);
+    },
+  },
   'the larger side of a long split hears a host of the other side for a moment': {
     mayReset: (hosts) => (hosts - 1) >> 1,
     applies: ({ hosts, haTimeout }) => hosts > 2 && haTimeout === undefined,

@@ -135,6 +135,11 @@ export const rules: Readonly<Record<string, Removal>> = {
   'distrust the first answers of corosync after a silence': ['witness/sides.ts', ' && isProven', ''],
   'renew a lease before a dead path is registered': ['monitor/watched-lun.ts', ' && !hasKey', ''],
   'let a host give way after its freeze': ['witness/sides.ts', 'side.length <= 1 &&', 'false &&'],
+  'recall a freeze from before the start of the monitor': [
+    'monitor/monitor.ts',
+    'this.#contact.ring.recallFreeze();',
+    '',
+  ],
   'let a host give way after its outage': ['witness/sides.ts', 'ended - began >= times.late', 'false'],
   'choose one of the hosts that give way': ['witness/sides.ts', 'loss.host < facts.self', 'true'],
   'wait for a majority that has lost only the storage': [
