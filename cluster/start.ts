@@ -6,6 +6,7 @@ import { logOf } from '../src/systemd/logs.ts';
 import { unitStates } from '../src/systemd/unit-states.ts';
 import { setStartsAtBoot, startUnit } from '../src/systemd/units.ts';
 import { askCorosync, type Corosync } from './corosync.ts';
+import { setCorosyncPriorities } from './corosync-priority.ts';
 import { dlmDaemon, kernelLockspaces } from './dlm.ts';
 import { hostFiles } from './host-files.ts';
 import { leftoverLockspaces, quorumSentence } from './requirements.ts';
@@ -21,7 +22,7 @@ export interface Started {
  * Starts corosync and dlm, and waits some time for the other hosts. From now on, both start at boot.
  * Running services are left alone.
  *
- * The wait comes last, because people interrupt it. The other hosts fence a host that runs corosync without dlm.
+ * The wait comes last, because people interrupt it.
  *
  * @param timeout milliseconds to wait for quorum.
  * @throws PluginError `ClusterNotSetUp`, `LeftoverLockspace`, or what `startUnit` throws.
@@ -35,13 +36,25 @@ export async function startCluster(timeout = 15_000): Promise<Started> {
   }
   await refuseLeftovers();
   await forbidStop();
-  await startUnit('corosync.service');
-  // The monitor first, because dlm may have to fence as soon as there is quorum.
+  await startDaemons();
+  // dlm repeats a fence until the monitor answers.
   await startUnit(monitorUnit);
-  await startUnit('dlm.service');
   await setStartsAtBoot(['corosync.service', monitorUnit, 'dlm.service'], true);
   const waitsFor = await waitForQuorum(timeout);
   return waitsFor === undefined ? {} : { waitsFor };
+}
+
+/**
+ * The other hosts fence a host that runs corosync for 30 s without dlm. So both jobs are queued at once, and systemd runs them
+ * however slow this process is.
+ */
+async function startDaemons(): Promise<void> {
+  const queued = startUnit('dlm.service').catch(() => {});
+  await startUnit('corosync.service');
+  setCorosyncPriorities();
+  await queued;
+  // The first job fails if systemd still remembers failures of corosync. This one reports errors.
+  await startUnit('dlm.service');
 }
 
 async function refuseLeftovers(): Promise<void> {

@@ -196,12 +196,32 @@ it.each(['stop', 'leave'])(
   },
 );
 
+const stopped = ['loaded', 'inactive', 'dead'] as const;
+const stoppedCluster = {
+  'corosync.service': stopped,
+  'gfs2-sr-pool.service': stopped,
+  'dlm.service': stopped,
+};
+
+it('queues dlm before corosync is up, so a start that is killed leaves no host that the others fence', async () => {
+  await setUp(configuration);
+  await using bus = await startFakeSystemd({ units: stoppedCluster, jobs: 'stuck' });
+  const pidFile = join(folder, 'pid');
+  const start = runOnHost(
+    ['sh', '-c', `echo $$ >${pidFile}; exec "$@"`, '-', ...clusterCommand('start')],
+    '',
+    bus,
+  );
+  await expect
+    .poll(() => bus.calls.filter((call) => call.startsWith('StartUnit')).sort(), { timeout: 50_000 })
+    .toEqual(['StartUnit corosync.service', 'StartUnit dlm.service']);
+  process.kill(Number(readFileSync(pidFile, 'utf8')), 'SIGKILL');
+  await start;
+});
+
 it('leaves a running dlm that starts at boot, if the start is interrupted while it waits for quorum', async () => {
   await setUp(configuration);
-  const stopped = ['loaded', 'inactive', 'dead'] as const;
-  await using bus = await startFakeSystemd({
-    units: { 'corosync.service': stopped, 'gfs2-sr-pool.service': stopped, 'dlm.service': stopped },
-  });
+  await using bus = await startFakeSystemd({ units: stoppedCluster });
   mkdirSync(join(folder, 'bin'));
   // The first question about the quorum presses Ctrl-C.
   writeFileSync(join(folder, 'bin/corosync-quorumtool'), '#!/bin/sh\nkill -INT $PPID\n', { mode: 0o755 });
