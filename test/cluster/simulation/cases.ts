@@ -33,6 +33,23 @@ function gaps(kind: Event['kind'], lengths: (shape: Shape) => readonly number[])
   };
 }
 
+/** A coordinator must call a host dead within the time that docs/high-availability.md gives for T = 15. */
+function deathWithin(seconds: number, victimIsCoordinator: boolean): Case {
+  return {
+    shape: { haTimeout: 15_000, isAllStorageFenced: true },
+    async run(pool) {
+      await pool.clock.run(pool.random.below(10_000));
+      shuffled(pool)
+        .find(({ toolstack }) => toolstack?.isCoordinator === victimIsCoordinator)
+        ?.end(never);
+      await pool.clock.run(seconds * 1000);
+      const toolstack = findCoordinator(pool)?.toolstack;
+      if (toolstack === undefined || toolstack.lack !== undefined)
+        pool.fault(`no coordinator calls it dead after ${seconds} s`);
+    },
+  };
+}
+
 export function shuffled({ hosts, random }: Pool): readonly SimulatedHost[] {
   const keyed = hosts.map((host) => ({ host, key: random.below(1000) }));
   return keyed.sort((a, b) => a.key - b.key).map(({ host }) => host);
@@ -88,6 +105,8 @@ export const cases: Readonly<Record<string, Case>> = {
         pool.fault('its locks are not free after 33 s');
     },
   },
+  'a member dies, with T = 15': deathWithin(35, false),
+  'the coordinator dies, with T = 15': deathWithin(57, true),
   'power returns, and hosts boot minutes apart': {
     async run(pool) {
       await cutPower(pool);

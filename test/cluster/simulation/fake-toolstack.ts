@@ -85,7 +85,7 @@ export class FakeToolstack {
       startWatchdog: async () => {
         if (!signal.aborted) host.startWatchdog();
       },
-      isAllStorageFenced: async () => false,
+      isAllStorageFenced: async () => pool.shape.isAllStorageFenced === true,
       reset,
     });
     this.#ha = ha;

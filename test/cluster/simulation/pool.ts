@@ -23,6 +23,8 @@ export interface Shape {
   readonly isPolite: boolean;
   /** Whether all its LUNs forget their registrations at a restart. */
   readonly lacksAptpl?: boolean;
+  /** Whether xapi has no other shared SRs. */
+  readonly isAllStorageFenced?: boolean;
 }
 
 export function chooseShape(random: Random): Shape {
