@@ -114,7 +114,8 @@ export class Monitor {
   async followQuorum(signal: AbortSignal): Promise<void> {
     const isDue = (): boolean =>
       this.#contact.facts?.quorate === false && this.luns.referee.decide().grantsQuorum;
-    let lookedAt = performance.now();
+    const pause = this.#host.times.late / 2;
+    let staleAt = performance.now() + pause;
     while (!signal.aborted) {
       await rest(this.#host.times.beat / 2, signal);
       try {
@@ -122,10 +123,13 @@ export class Monitor {
         const { quorum, facts } = this.#contact;
         const isInDoubt =
           quorum.mayBeFenced || facts?.quorate === false || (quorum.hasRival && this.luns.list.length > 0);
-        const isStale = isInDoubt && performance.now() - lookedAt > this.#host.times.late / 2;
+        const isStale = isInDoubt && performance.now() > staleAt;
         if (signal.aborted || this.#contact.peers === undefined || !(isStale || isDue())) continue;
-        lookedAt = performance.now();
-        await this.#learn();
+        const began = performance.now();
+        // Slow questions in a row would starve all programs of a lower priority.
+        await this.#learn().finally(() => {
+          staleAt = performance.now() + Math.max(pause, Math.min(performance.now() - began, 2 * pause));
+        });
         if (!isDue()) continue;
         const { size } = quorum.present;
         await this.#host.expectVotes(size);
