@@ -37,9 +37,9 @@ export async function startCluster(timeout = 15_000): Promise<Started> {
   await refuseLeftovers();
   await forbidStop();
   await startDaemons();
-  // dlm repeats a fence until the monitor answers.
-  await startUnit(monitorUnit);
   await setStartsAtBoot(['corosync.service', monitorUnit, 'dlm.service'], true);
+  // The monitor comes last, because its high priority delays all other steps on a busy host. dlm repeats a fence until it answers.
+  await startUnit(monitorUnit);
   const waitsFor = await waitForQuorum(timeout);
   return waitsFor === undefined ? {} : { waitsFor };
 }

@@ -1,6 +1,5 @@
 import { strict as assert } from 'node:assert';
 import type { Scenario, Stage } from './scenario.ts';
-import { setUpCluster, startCluster } from './support/cluster.ts';
 import { readDigest, writeData } from './support/data.ts';
 import { becomeDom0 } from './support/dom0.ts';
 import { stopGcTimers } from './support/gc-timers.ts';
@@ -32,9 +31,6 @@ export const xen: Scenario = {
     const { hosts, host, target, step, afterwards } = stage;
     const dom0 = host(2);
     await becomeDom0(stage, dom0);
-    // An emulated dom0 starts its dlm so late that a host with quorum would switch it off.
-    await setUpCluster(dom0, hosts);
-    await startCluster(dom0);
     await stage.haveCluster();
     await stopGcTimers(stage);
     let guest: XenGuest | undefined;
