@@ -25,6 +25,15 @@ function run(...options: readonly string[]): string | undefined {
   return / 0 failed$/m.test(stdout) ? undefined : stdout.split('\n')[0];
 }
 
+/** Small pools come first, because they are quick and show most faults. */
+function findCase(rule: string): string | undefined {
+  for (const hosts of ['3', '2', '4', '5']) {
+    const failure = run('--cases', '--hosts', hosts, '--without', rule);
+    if (failure !== undefined) return failure;
+  }
+  return undefined;
+}
+
 function findFailure(rule: string, first = 1): string | undefined {
   const failure = simulate(first, pools - first + 1, '--without', rule);
   if (failure === undefined) return undefined;
@@ -35,7 +44,7 @@ function findFailure(rule: string, first = 1): string | undefined {
 const chosen = positionals.length > 0 ? positionals : Object.keys(rules);
 let missed = 0;
 for (const rule of chosen) {
-  const failure = run('--cases', '--hosts', '2,3,4,5', '--without', rule) ?? findFailure(rule);
+  const failure = findCase(rule) ?? findFailure(rule);
   if (failure === undefined) missed += 1;
   process.stdout.write(`${rule}: ${failure ?? `NOT NOTICED in ${pools} pools`}\n`);
 }
