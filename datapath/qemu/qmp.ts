@@ -40,7 +40,11 @@ export async function withQmp<T>(socket: string, timeout: number, use: (qmp: Qmp
   const failure = Promise.withResolvers<never>();
   failure.promise.catch(() => {});
   const fail = (why: string): void => failure.reject(unresponsive(socket, why));
-  const timer = setTimeout(() => fail(`waited ${timeout} ms`), timeout);
+  let awaited = { what: 'its greeting', since: performance.now() };
+  const timer = setTimeout(() => {
+    const last = Math.min(Math.round(performance.now() - awaited.since), timeout);
+    fail(`waited ${timeout} ms, the last ${last} ms for ${awaited.what}`);
+  }, timeout);
   connection.on('error', (error: NodeJS.ErrnoException) => fail(error.code ?? error.message));
   connection.on('close', () => fail('it has closed the connection'));
   const lines = createInterface({ input: connection })[Symbol.asyncIterator]();
@@ -58,6 +62,7 @@ export async function withQmp<T>(socket: string, timeout: number, use: (qmp: Qmp
     }
   };
   const execute: Qmp['execute'] = async (command, parameters) => {
+    awaited = { what: command, since: performance.now() };
     connection.write(`${JSON.stringify({ execute: command, arguments: parameters })}\n`);
     return await answer();
   };
