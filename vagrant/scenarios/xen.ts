@@ -37,6 +37,7 @@ export const xen: Scenario = {
     await step('a guest without disks', async () => {
       guest = await XenGuest.start(dom0, 'guest');
       afterwards(async () => guest?.destroy());
+      await guest.yieldToDom0();
       return (await guest.run('uname -r')).trim();
     });
     const { exitCode } = await dom0.exec(['sh', '-c', 'command -v tap-ctl'], { expect: 'any' });

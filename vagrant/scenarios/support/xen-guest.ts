@@ -59,6 +59,11 @@ export class XenGuest {
     return guest;
   }
 
+  /** Gives dom0 four fifths of the processor while both need it. On a real host, guests do not take half of dom0's only one. */
+  async yieldToDom0(): Promise<void> {
+    await this.#host.exec(['xl', 'sched-credit2', '-d', this.#name, '-w', '64']);
+  }
+
   /** Plugs a disk into the running guest, and waits until it has it. */
   async plug(disk: GuestDisk): Promise<void> {
     await this.#host.exec(['xl', 'block-attach', this.#name, specification(disk)], { timeout: 120_000 });
