@@ -17,7 +17,7 @@ it('30 simulated pools survive random faults', async () => {
 });
 
 it('simulated pools of 2 and 4 hosts survive the events of ordinary days', async () => {
-  expect(await simulate('--cases', '--hosts', '2,4')).toBe('104 pools, 0 failed\n');
+  expect(await simulate('--cases', '--hosts', '2,4')).toBe('118 pools, 0 failed\n');
 });
 
 // A pool of 16 hosts takes seconds, so each case has the time of a test for itself.

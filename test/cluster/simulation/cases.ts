@@ -2,10 +2,12 @@
 import { type Event, plan, split } from './events.ts';
 import type { SimulatedHost } from './host.ts';
 import type { Pool, Shape } from './pool.ts';
+import type { SimulatedLun, SimulatedPath } from './storage.ts';
 
 const never = Number.POSITIVE_INFINITY;
 /** Milliseconds in which a pool must be healthy again, with nothing typed. */
 const recovery = 420_000;
+const withoutHa = ({ haTimeout }: Shape): boolean => haTimeout === undefined;
 
 export interface Case {
   /** The pools to which it applies. */
@@ -16,8 +18,8 @@ export interface Case {
   run(pool: Pool): Promise<void>;
 }
 
-export async function happen(pool: Pool, kind: Event['kind'], seconds: number): Promise<void> {
-  plan(pool, { kind, at: 0, lasts: seconds, host: pool.random.below(60), lun: 0, path: 0 });
+export async function happen(pool: Pool, kind: Event['kind'], seconds: number, path = 0): Promise<void> {
+  plan(pool, { kind, at: 0, lasts: seconds, host: pool.random.below(60), lun: 0, path });
   await pool.clock.run((seconds + 30) * 1000);
 }
 
@@ -46,6 +48,31 @@ function deathWithin(seconds: number, victimIsCoordinator: boolean): Case {
       const toolstack = findCoordinator(pool)?.toolstack;
       if (toolstack === undefined || toolstack.lack !== undefined)
         pool.fault(`no coordinator calls it dead after ${seconds} s`);
+    },
+  };
+}
+
+/** A fault of the storage that costs its host. */
+function resetsHost(kind: Event['kind'], seconds: number, path = 0): Case {
+  return { applies: withoutHa, mayReset: () => 1, run: (pool) => happen(pool, kind, seconds, path) };
+}
+
+/** A host restarts, and one of its paths cannot be registered until a repair. */
+function restartWithBadPath(
+  attaches: boolean,
+  spoil: (lun: SimulatedLun, path: SimulatedPath) => () => void,
+): Case {
+  return {
+    applies: withoutHa,
+    async run(pool) {
+      const [[host], [lun]] = [shuffled(pool) as [SimulatedHost], pool.luns as [SimulatedLun]];
+      await shutDown(pool, host);
+      host.start();
+      const repair = spoil(lun, host.paths.get(lun.id)?.[0] as SimulatedPath);
+      await pool.clock.run(60_000);
+      if (host.uses(lun) !== attaches)
+        pool.fault(`host${host.id} has ${attaches ? 'not ' : ''}attached the SR`);
+      repair();
     },
   };
 }
@@ -107,6 +134,42 @@ export const cases: Readonly<Record<string, Case>> = {
   },
   'a member dies, with T = 15': deathWithin(35, false),
   'the coordinator dies, with T = 15': deathWithin(57, true),
+  'a host loses the storage for long': resetsHost('a host loses the storage', 200),
+  'a host restarts, and a port of the array lacks the LUN': restartWithBadPath(true, (_, path) => {
+    path.state = 'none';
+    return () => Object.assign(path, { state: 'well' });
+  }),
+  'the path in use leads to the LUN of another SR': {
+    shape: { luns: 2 },
+    applies: withoutHa,
+    mayReset: () => 1,
+    async run(pool) {
+      const [[host], [own, other]] = [
+        shuffled(pool) as [SimulatedHost],
+        pool.luns as [SimulatedLun, SimulatedLun],
+      ];
+      const [path] = host.paths.get(own.id) as [SimulatedPath];
+      pool.events += 1;
+      pool.excuses.grant(host, 'a path had led to another LUN');
+      path.target = other.lun;
+      await pool.clock.run(20_000);
+      path.target = own.lun;
+      await pool.clock.run(30_000);
+    },
+  },
+  'the second path leads to another LUN': resetsHost(
+    "the array gives the number of a host's LUN to another LUN",
+    20,
+    1,
+  ),
+  'a host restarts, and the LUN has room for only one of its paths': restartWithBadPath(false, ({ lun }) => {
+    lun.room = lun.keys.size + 1;
+    return () => Object.assign(lun, { room: never });
+  }),
+  'a host restarts, and one of its paths is silent': restartWithBadPath(false, (_, path) => {
+    path.state = 'silent';
+    return () => Object.assign(path, { state: 'well' });
+  }),
   'power returns, and hosts boot minutes apart': {
     async run(pool) {
       await cutPower(pool);

@@ -92,6 +92,11 @@ export class Guest {
     if (this.isAttached && !this.#isOver) this.#write(path, { isLate: true });
   }
 
+  /** Sends a write that stays in the array's queue for some milliseconds. */
+  writeSlowly(path: SimulatedPath, delay: number): void {
+    this.#write(path, { delay });
+  }
+
   #writeSoon(): void {
     const { clock, random } = this.#pool;
     clock.after(300 + random.below(600), () => this.#host.whenAwake(() => this.#writeNow()));
@@ -106,7 +111,7 @@ export class Guest {
     this.#writeSoon();
   }
 
-  #write(path: SimulatedPath, { isLate = false } = {}): void {
+  #write(path: SimulatedPath, { isLate = false, delay = 0 } = {}): void {
     const [pool, { id, lun, replayed, weather }] = [this.#pool, this.#lun];
     if (path.target !== lun) {
       this.#writeElsewhere(path);
@@ -125,7 +130,8 @@ export class Guest {
         );
       else pool.fault(`host${this.#host.id} writes to ${id} after its journal was replayed`);
     };
-    if (weather.slowness === 0) land();
+    if (delay > 0) pool.clock.after(delay, land);
+    else if (weather.slowness === 0) land();
     else pool.clock.after(pool.random.below(slowWrite), land);
   }
 

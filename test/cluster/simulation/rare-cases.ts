@@ -164,6 +164,15 @@ export const rareCases: Readonly<Record<string, Case>> = {
     applies: ({ haTimeout }) => haTimeout === undefined,
     run: (pool) => happen(pool, 'a host freezes, and its registration reaches the LUN after its fence', 60),
   },
+  'a write of a dead host stays in the queue of the array until after its fence': {
+    applies: ({ haTimeout }) => haTimeout === undefined,
+    async run(pool) {
+      const [[victim], [{ id }]] = [shuffled(pool) as [SimulatedHost], pool.luns as [SimulatedLun]];
+      victim.guests.get(id)?.writeSlowly(victim.paths.get(id)?.[0] as SimulatedPath, 45_000);
+      victim.end(90_000);
+      await pool.clock.run(60_000);
+    },
+  },
   'a host without a lease loses both networks for long': isolateWithoutLease(() => {}),
   'the monitor of a host without a lease restarts without both networks': isolateWithoutLease((victim) =>
     victim?.startMonitor(),
