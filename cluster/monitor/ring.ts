@@ -67,7 +67,12 @@ export class Ring implements Omit<RingFacts, 'configured' | 'expectedVotes' | 'i
     return [...this.quorum.present].every((host) => this.mounted.has(host));
   }
 
-  /** Sends a probe. corosync returns it only while its token passes through all hosts. */
+  /**
+   * Sends a probe. corosync returns it only while its token passes through all hosts.
+   *
+   * Each probe makes the token circle 30 times (`seqno_unchanged_const`). A lower value saves processor time, but only if all hosts have
+   * it. A host with a higher value than the lowest host does not ask for a resting token, so its messages wait for up to 2 s.
+   */
   probe(send: (sentAt: number) => Promise<void>): void {
     const now = performance.now();
     if (now - this.#probedAt >= this.#host.times.late) this.#noteStall(now);
