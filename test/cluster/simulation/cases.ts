@@ -35,15 +35,15 @@ function gaps(kind: Event['kind'], lengths: (shape: Shape) => readonly number[])
   };
 }
 
-/** A coordinator must call a host dead within the time that docs/high-availability.md gives for T = 15. */
+/** A coordinator must call a host dead within the time that docs/high-availability.md gives for T = 15, and one second. */
 function deathWithin(seconds: number, victimIsCoordinator: boolean): Case {
   return {
     shape: { haTimeout: 15_000, isAllStorageFenced: true },
     async run(pool) {
       await pool.clock.run(pool.random.below(10_000));
-      shuffled(pool)
-        .find(({ toolstack }) => toolstack?.isCoordinator === victimIsCoordinator)
-        ?.end(never);
+      const victim = shuffled(pool).find(({ toolstack }) => toolstack?.isCoordinator === victimIsCoordinator);
+      if (victim === undefined) pool.fault('no host has the role that is to die');
+      victim?.end(never);
       await pool.clock.run(seconds * 1000);
       const toolstack = findCoordinator(pool)?.toolstack;
       if (toolstack === undefined || toolstack.lack !== undefined)
