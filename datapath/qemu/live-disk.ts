@@ -5,7 +5,7 @@ import type { DiskDevice } from '../nbd/disk-device.ts';
 import type { InputOutput } from './block-nodes.ts';
 import { type Qmp, withQmp } from './qmp.ts';
 
-/** Milliseconds for all commands to its process, including a flush of the guest's writes. */
+/** Milliseconds for one command to its process, including a flush of the guest's writes. */
 const limit = 30_000;
 
 /** A disk and its process. */
@@ -25,12 +25,20 @@ export interface LiveDisk extends ServedDisk {
 /**
  * Connects to the process of a disk, and runs an action.
  *
- * @throws PluginError `DiskUnresponsive`, also after 30 s.
+ * @throws PluginError `DiskUnresponsive`, also if a command takes 30 s.
  */
 export async function withLiveDisk<T>(
   { key, pid, path }: ServedDisk,
   work: (qmp: Qmp) => Promise<T>,
 ): Promise<T> {
-  waitsFor(`the process ${pid} of the image ${path}`, limit);
-  return await withQmp(processPaths(key).qmp, limit, work);
+  const renewDeadline = (): void => waitsFor(`the process ${pid} of the image ${path}`, limit);
+  renewDeadline();
+  return await withQmp(processPaths(key).qmp, limit, (qmp) =>
+    work({
+      execute(command, parameters) {
+        renewDeadline();
+        return qmp.execute(command, parameters);
+      },
+    }),
+  );
 }

@@ -36,9 +36,7 @@ export function qemuMerging(disk: LiveDisk): DiskMerging {
       };
     },
     async end(pair, replace) {
-      // Each step has its own time limit, because a busy host needs long for their many commands.
-      if (await withLiveDisk(disk, (qmp) => leaveOutChild(disk, qmp, pair)))
-        await withLiveDisk(disk, (qmp) => closeOldNodes(disk, qmp));
+      await withLiveDisk(disk, (qmp) => leaveOutChild(disk, qmp, pair));
       if (!isWritten(pair)) return false;
       await replace();
       return true;
@@ -99,10 +97,9 @@ async function canBegin(disk: LiveDisk, qmp: Qmp, pair: MergePair): Promise<bool
   return !(await mayWrite(qmp, nodes.parent)) && !(await isCopying(qmp));
 }
 
-/** Answers whether the process has switched to the merged image now. */
-async function leaveOutChild(disk: LiveDisk, qmp: Qmp, pair: MergePair): Promise<boolean> {
+async function leaveOutChild(disk: LiveDisk, qmp: Qmp, pair: MergePair): Promise<void> {
   const nodes = await findNeighbours(disk, qmp, pair);
-  if (nodes === undefined) return false;
+  if (nodes === undefined) return;
   const { above, isLeaf, format, below, depth } = nodes;
   const taken = await listImageNodes(qmp);
   let number = 1;
@@ -128,10 +125,6 @@ async function leaveOutChild(disk: LiveDisk, qmp: Qmp, pair: MergePair): Promise
       `The image ${pair.child} could not be merged into its parent under its running disk: ${error.message}.`,
     );
   }
-  return true;
-}
-
-async function closeOldNodes(disk: LiveDisk, qmp: Qmp): Promise<void> {
   await recoverDisk(disk, qmp);
   faultPoint('live-merge.closed');
   await shareCache(disk, qmp);

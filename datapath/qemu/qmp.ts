@@ -32,7 +32,8 @@ interface Message {
  * Connects to a process of QEMU, and waits for its greeting. QEMU greets after it has processed its command
  * line.
  *
- * @param timeout milliseconds for the whole connection.
+ * @param timeout milliseconds for each command, so that a slow process can complete a change of many steps. A command
+ * that is repeated to wait for a state has that time only once.
  * @throws PluginError `DiskUnresponsive` if it does not answer, or has ended.
  */
 export async function withQmp<T>(socket: string, timeout: number, use: (qmp: Qmp) => Promise<T>): Promise<T> {
@@ -40,11 +41,6 @@ export async function withQmp<T>(socket: string, timeout: number, use: (qmp: Qmp
   const failure = Promise.withResolvers<never>();
   failure.promise.catch(() => {});
   const fail = (why: string): void => failure.reject(unresponsive(socket, why));
-  let awaited = { what: 'its greeting', since: performance.now() };
-  const timer = setTimeout(() => {
-    const last = Math.min(Math.round(performance.now() - awaited.since), timeout);
-    fail(`waited ${timeout} ms, the last ${last} ms for ${awaited.what}`);
-  }, timeout);
   connection.on('error', (error: NodeJS.ErrnoException) => fail(error.code ?? error.message));
   connection.on('close', () => fail('it has closed the connection'));
   const lines = createInterface({ input: connection })[Symbol.asyncIterator]();
@@ -61,17 +57,32 @@ export async function withQmp<T>(socket: string, timeout: number, use: (qmp: Qmp
       if ('return' in message) return message.return;
     }
   };
+  const until = async <R>(end: number, what: string, read: () => Promise<R>): Promise<R> => {
+    const late = `waited ${timeout} ms for ${what}`;
+    if (performance.now() > end) throw unresponsive(socket, late);
+    const timer = setTimeout(() => fail(late), end - performance.now());
+    try {
+      return await read();
+    } finally {
+      clearTimeout(timer);
+    }
+  };
+  let last = { line: '', end: 0 };
   const execute: Qmp['execute'] = async (command, parameters) => {
-    awaited = { what: command, since: performance.now() };
-    connection.write(`${JSON.stringify({ execute: command, arguments: parameters })}\n`);
-    return await answer();
+    const line = `${JSON.stringify({ execute: command, arguments: parameters })}\n`;
+    if (line !== last.line) last = { line, end: performance.now() + timeout };
+    return await until(last.end, command, () => {
+      connection.write(line);
+      return answer();
+    });
   };
   try {
-    while ((await next()).QMP === undefined);
+    await until(performance.now() + timeout, 'its greeting', async () => {
+      while ((await next()).QMP === undefined);
+    });
     await execute('qmp_capabilities');
     return await use({ execute });
   } finally {
-    clearTimeout(timer);
     connection.destroy();
   }
 }
