@@ -13,6 +13,8 @@ import { long } from '../support/long.ts';
 const project = join(import.meta.dirname, '../..');
 const output = join(project, 'build/package-test');
 const carried = '/usr/libexec/gfs2-iscsi-sr/carried';
+/** The programs make these folders while they run, so the package manager does not know them. */
+const ownFolders = ['/run/gfs2-iscsi-sr', '/run/gfs2-sr-metrics', '/var/lib/gfs2-iscsi-sr'];
 
 /** How each package manager installs and upgrades, and removes. The database of a bare root does not know its sh. */
 const managers = {
@@ -236,6 +238,7 @@ kill $(cat $R/run/disk.pid)
 while [ -e $R/run/disk.pid ]; do sleep 0.1; done
 $R/usr/lib/gfs2-iscsi-sr/package/setup sweep
 echo versions: $(ls $R/usr/lib/gfs2-iscsi-sr)
+for folder in ${ownFolders.join(' ')}; do mkdir -p $R$folder && touch $R$folder/file; done
 ${remove} gfs2-iscsi-sr >&2
 rm -f $R/run/disk
 ${files} | diff /tmp/before.$$ -
