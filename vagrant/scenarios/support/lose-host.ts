@@ -101,9 +101,10 @@ export async function loseHost({ hosts, step, afterwards }: Stage, sr: Sr, fault
   });
   const boots = new Map(await Promise.all(hosts.map(async (each) => [each, await each.bootId()] as const)));
   const isReset = async (each: Host): Promise<boolean> => (await each.bootId()) !== boots.get(each);
+  const findLoser = fault.betweenHosts && hosts.length === 2 ? await watchResets(hosts) : async () => struck;
   const struckAt = Date.now();
   await fault.strike(struck);
-  const loser = fault.betweenHosts && hosts.length === 2 ? await firstReset(hosts, isReset) : struck;
+  const loser = await findLoser();
   const others = hosts.filter((each) => each !== loser);
   const heir = others[0] as Host;
   const lost = working.find(({ host }) => host === loser) as Working;
@@ -211,12 +212,19 @@ async function lastRecovery(host: Host): Promise<number> {
   return Date.now() - (Number(uptime) - Number(logged)) * 1000;
 }
 
-/** Waits until one of the hosts has started anew. */
-async function firstReset(hosts: readonly Host[], isReset: (host: Host) => Promise<boolean>): Promise<Host> {
-  return await eventually('the reset of one of them', { within: 240 }, async () => {
-    for (const each of hosts) if (await isReset(each)) return each;
-    throw new Error('both go on');
-  });
+/**
+ * Returns a function that waits for the first reset from now on. It reads the consoles, because ssh answers only after the boot.
+ * The other host has long taken over by then.
+ */
+async function watchResets(hosts: readonly Host[]): Promise<() => Promise<Host>> {
+  const countBoots = async ({ machine }: Host): Promise<number> =>
+    (await machine.console()).split('] Linux version ').length - 1;
+  const before = await Promise.all(hosts.map(countBoots));
+  return () =>
+    eventually('the reset of one of them', { within: 240, every: 2 }, async () => {
+      const now = await Promise.all(hosts.map(countBoots));
+      return hosts.find((_, index) => now[index] !== before[index]) ?? assert.fail('both go on');
+    });
 }
 
 async function killUnit(host: Host, unit: string): Promise<void> {
