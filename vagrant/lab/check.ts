@@ -171,6 +171,14 @@ await check('the networks after it', async () => {
   assert(await reaches(host, '10.90.2.10'));
   return (await host.exec(['ip', '-br', '-4', 'address'])).stdout.trim().replaceAll(/\s+/g, ' ');
 });
+for (const stop of ['freeze', 'powerCut'] as const) {
+  await check(`all faults end after ${stop}`, async () => {
+    await host.cut(storage, { carrier: 'kept' });
+    await host[stop]();
+    await host.endFaults();
+    return `the target is ${await waitUntilReached(host, '10.90.2.10')}`;
+  });
+}
 await check('halt and up', async () => {
   await vagrant.halt(['host1']);
   assert.equal((await vagrant.status()).get('host1'), 'shutoff');

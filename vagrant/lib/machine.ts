@@ -2,7 +2,7 @@
 import { appendFileSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type AttachDiskOptions, type Disk, diskXml } from './disk.ts';
-import { parseConsoleFile, parseInterfaces, type Virsh } from './domain.ts';
+import { type Interface, parseConsoleFile, parseInterfaces, type Virsh } from './domain.ts';
 import { InfrastructureError } from './errors.ts';
 import { type CutOptions, type Direction, NetworkFaults } from './network.ts';
 import type { ExecOptions, ExecResult, SshConnection } from './ssh.ts';
@@ -60,14 +60,12 @@ export class Machine {
 
   /** Whether the machine has power. True for a frozen machine. */
   async hasPower(): Promise<boolean> {
-    return (await this.#context.virsh.run(['domstate', this.#id()])).trim() !== 'shut off';
+    return (await this.#state()) !== 'shut off';
   }
 
   /** Turns the power on again, and waits until the machine answers ssh. */
   async start(timeout?: number): Promise<void> {
-    await this.#keepConsole();
-    await this.#context.virsh.run(['start', this.#id()]);
-    this.#context.onProgress('power is on');
+    await this.#powerOn();
     await this.waitForSsh(timeout);
   }
 
@@ -117,6 +115,16 @@ export class Machine {
     this.#context.onProgress(`${network} is healed`);
   }
 
+  /** Ends a power cut, a freeze, and the faults of all networks. Does nothing if there is no fault. */
+  async endFaults(): Promise<void> {
+    const state = await this.#state();
+    if (state === 'paused') await this.thaw();
+    // Dropped packets outlast a power cut, and ssh may need that network.
+    if (state === 'shut off') await this.#powerOn();
+    for (const { network } of await this.#cards()) await this.heal(network);
+    await this.waitForSsh();
+  }
+
   /** Attaches a disk. It stays attached after a restart of the machine. */
   async attachDisk(options: AttachDiskOptions): Promise<Disk> {
     await this.#context.virsh.runWithXml(['attach-device', '--persistent', this.#id()], diskXml(options));
@@ -160,6 +168,16 @@ export class Machine {
     writeFileSync(join(folder, `${this.name}-journal.log`), `${journal}\n`);
   }
 
+  async #state(): Promise<string> {
+    return (await this.#context.virsh.run(['domstate', this.#id()])).trim();
+  }
+
+  async #powerOn(): Promise<void> {
+    await this.#keepConsole();
+    await this.#context.virsh.run(['start', this.#id()]);
+    this.#context.onProgress('power is on');
+  }
+
   /** QEMU empties the console's file at a start, and it may show why the machine has stopped. */
   async #keepConsole(): Promise<void> {
     const file = parseConsoleFile(await this.#context.virsh.run(['dumpxml', this.#id()]));
@@ -172,15 +190,18 @@ export class Machine {
     return file;
   }
 
+  async #cards(): Promise<readonly Interface[]> {
+    return parseInterfaces(await this.#context.virsh.run(['domiflist', this.#id()]));
+  }
+
   async #faults(network: string): Promise<NetworkFaults> {
-    const id = this.#id();
-    const cards = parseInterfaces(await this.#context.virsh.run(['domiflist', id]));
+    const cards = await this.#cards();
     const card = cards.find((candidate) => candidate.network === network);
     if (card === undefined)
       throw new InfrastructureError(
         `${this.name} is on no network ${network}, but on ${cards.map((one) => one.network).join(', ')}.`,
       );
-    return new NetworkFaults(id, card, this.#context.virsh, this.#context.namespace);
+    return new NetworkFaults(this.#id(), card, this.#context.virsh, this.#context.namespace);
   }
 
   #id(): string {

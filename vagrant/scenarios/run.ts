@@ -12,6 +12,8 @@ import { Host } from './support/host.ts';
 /** Where the logs of failures are kept, which outlives the lab. */
 export const logFolder = join(import.meta.dirname, '../../build/lab-logs');
 
+const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error));
+
 /** How a scenario ended. */
 export interface Outcome {
   readonly name: string;
@@ -61,7 +63,7 @@ export async function runScenarios(scenarios: readonly Scenario[], options: RunO
     } catch (error) {
       signal.throwIfAborted();
       const folder = await keepEvidence(vagrant, ['target', ...hosts], logFolder, scenario.name);
-      const message = error instanceof Error ? error.message : String(error);
+      const message = messageOf(error);
       print(`  FAILED after ${ended().seconds} s: ${message}`);
       if (error instanceof Error && error.stack !== undefined)
         print(error.stack.split('\n').slice(1, 6).join('\n'));
@@ -112,9 +114,16 @@ async function runOne(scenario: Scenario, { vagrant, hosts: names, print }: RunO
     failed = false;
   } catch (error) {
     // The clean-up can take minutes.
-    print(`  cleans up after: ${error instanceof Error ? error.message : String(error)}`);
-    // Each call to a host without power would wait for its whole time limit.
-    await Promise.allSettled(hosts.map(({ machine }) => machine.startIfOff()));
+    print(`  cleans up after: ${messageOf(error)}`);
+    // A fault that stays would make the clean-up wait for its time limits, and the next scenario fail.
+    await Promise.all(
+      ['target', ...names].map((name) =>
+        vagrant
+          .machine(name)
+          .endFaults()
+          .catch((reason: unknown) => print(`  ${name} may still have a fault: ${messageOf(reason)}`)),
+      ),
+    );
     throw error;
   } finally {
     for (const work of later) {
