@@ -139,7 +139,7 @@ export class Monitor {
         );
         await this.members.recount();
       } catch (error) {
-        log('info', `the present hosts have not got quorum: ${(error as Error).message}`);
+        log('info', `the quorum could not be checked or granted: ${(error as Error).message}`);
       }
     }
   }
