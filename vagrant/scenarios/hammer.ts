@@ -71,7 +71,7 @@ async function runHammer(host: Host, { uuid }: Sr, shared: readonly string[]): P
   const order: HammerOrder = { sr: uuid, host: host.name, workers, seconds, shared };
   const { stdout } = await runProgram(host, 'hammer', [], {
     input: JSON.stringify(order),
-    // The calls that are under way when the time is over have deadlines of their own.
+    // Each worker makes up to three calls after the time is over.
     timeout: (seconds + 240) * 1000,
   });
   return { host, report: JSON.parse(stdout) as HammerReport };
@@ -104,6 +104,7 @@ async function checkCatalog(
   const reports = results.map(({ report }) => report);
   const own = reports.flatMap(({ volumes }) => volumes);
   const destroyed = reports.flatMap((report) => report.destroyed);
+  assert(destroyed.length > 0, 'no volume was destroyed');
   const back = listed.filter(({ key }) => destroyed.includes(key));
   assert.deepEqual(back, [], 'a destroyed volume is back');
   assert.deepEqual(

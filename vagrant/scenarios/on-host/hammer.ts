@@ -39,7 +39,7 @@ export interface HammerReport {
     readonly keys: Readonly<Record<string, string>>;
     readonly names: readonly string[];
   }[];
-  /** How long each call that succeeded took, in milliseconds. */
+  /** How long each call took that began within the order's seconds and succeeded, in milliseconds. */
   readonly calls: readonly { readonly call: string; readonly milliseconds: number }[];
   /** Calls that failed, and answers that were wrong. */
   readonly failures: readonly string[];
@@ -153,21 +153,23 @@ async function work(me: string) {
     const form = ({ name, keys }: KnownVolume): string => JSON.stringify([name, Object.entries(keys).sort()]);
     if (form(known) !== form(found)) wrong(`${known.key} is ${form(found)} instead of ${form(known)}`);
   }
+  async function attempt(action: () => Promise<void>): Promise<void> {
+    count += 1;
+    await action().catch((error: unknown) => wrong((error as Error).message));
+  }
 
   while (performance.now() < end) {
-    count += 1;
     const possible = [
       ...(volumes.length < ownLimit ? [create, create, create] : []),
       ...(volumes.length > 1 ? [destroy, destroy, destroy] : []),
       ...(volumes.length > 0 ? [set, set, setName, stat, list] : []),
       ...[setShared, setShared, nameShared, statShared],
     ];
-    try {
-      await pick(possible)();
-    } catch (error) {
-      wrong((error as Error).message);
-    }
+    await attempt(pick(possible));
   }
+  // On a slow host, the time ends before a worker has anything to destroy.
+  await attempt(create);
+  await attempt(destroy);
   return { volumes, destroyed, shared };
 }
 
@@ -179,7 +181,7 @@ async function call(name: string, parameters: object): Promise<unknown> {
   child.stdin.end(JSON.stringify({ dbg: 'lab', sr: order.sr, ...parameters }));
   const said = await text(child.stdout);
   if ((await ended) !== 0) throw new Error(`${name} failed: ${said.slice(0, 600)}`);
-  calls.push({ call: name, milliseconds: Math.round(performance.now() - started) });
+  if (started < end) calls.push({ call: name, milliseconds: Math.round(performance.now() - started) });
   return JSON.parse(said);
 }
 
