@@ -4,12 +4,13 @@ import { tool } from '../lab/tool.ts';
 import type { Scenario } from './scenario.ts';
 import { type Changes, changeCatalog, checkChanges } from './support/catalog-changes.ts';
 import { completeCluster, startCluster } from './support/cluster.ts';
+import { eventually } from './support/eventually.ts';
 import { activate, attachSr, detachSr } from './support/sr.ts';
 import { createVolume, temporarySr } from './support/temporary-sr.ts';
 import { checkBlocks, startWriter } from './support/writer.ts';
 
 const lun: LunName = { target: 'pool', number: 1 };
-/** Seconds of work before the power goes. */
+/** Seconds of work before the power goes. Slow hosts work longer, until each has destroyed a volume. */
 const work = 30;
 
 export const powerOff: Scenario = {
@@ -34,12 +35,21 @@ export const powerOff: Scenario = {
       }),
     );
     const changes: Changes[] = [];
-    await step(`${work} s of work on all hosts, and then no power for anybody`, async () => {
+    await step('work on all hosts, and then no power for any machine', async () => {
       const stop = new AbortController();
-      const running = hosts.map((each) => changeCatalog(each, sr, stop.signal));
-      await new Promise((resolve) => setTimeout(resolve, work * 1000));
-      await Promise.all(machines.map((machine) => machine.powerCut()));
-      stop.abort();
+      const awaited = new Set(hosts.map(({ name }) => name));
+      const running = hosts.map((each) =>
+        changeCatalog(each, sr, stop.signal, () => awaited.delete(each.name)),
+      );
+      try {
+        await new Promise((resolve) => setTimeout(resolve, work * 1000));
+        await eventually('each host destroys a volume', { within: 300 }, async () =>
+          assert.deepEqual([...awaited], []),
+        );
+        await Promise.all(machines.map((machine) => machine.powerCut()));
+      } finally {
+        stop.abort();
+      }
       changes.push(...(await Promise.all(running)));
       for (const { calls, failures } of changes) {
         assert.deepEqual(failures, [], 'calls that failed while there was power');

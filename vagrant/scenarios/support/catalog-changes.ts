@@ -30,7 +30,12 @@ type Open =
 const limit = 4;
 
 /** Makes, marks and destroys volumes, one after the other, until a call is lost with its host or the signal comes. */
-export async function changeCatalog(host: Host, { uuid: sr }: Sr, signal: AbortSignal): Promise<Changes> {
+export async function changeCatalog(
+  host: Host,
+  { uuid: sr }: Sr,
+  signal: AbortSignal,
+  onDestroyed: () => void,
+): Promise<Changes> {
   const made = new Map<string, { name: string; keys: Record<string, string> }>();
   const destroyed = new Set<string>();
   const failures: string[] = [];
@@ -45,6 +50,7 @@ export async function changeCatalog(host: Host, { uuid: sr }: Sr, signal: AbortS
           await host.call('Volume.destroy', { sr, key: oldest });
           made.delete(oldest);
           destroyed.add(oldest);
+          onDestroyed();
         } else if (round % 2 === 1 && made.size > 0) {
           const key = [...made.keys()].at(-1) ?? '';
           open = { call: 'set', key, k: 'round', v: String(round) };
