@@ -1,7 +1,7 @@
 /** Runs commands of the host, and waits for them. */
 import { readFileSync } from 'node:fs';
-import { setTimeout as sleep } from 'node:timers/promises';
-import { execa } from 'execa';
+import { setTimeout as sleep, setImmediate as turn } from 'node:timers/promises';
+import { execa, type Subprocess } from 'execa';
 import { nativeFile } from '../addon.ts';
 import { CommandError } from './command-error.ts';
 import { commandEnvironment } from './find-command.ts';
@@ -64,6 +64,21 @@ const background = ['ionice', '-c', 'idle', 'nice', '-n', '19'];
 /** The program that makes a command die with this process. */
 function binding(): readonly string[] {
   return [nativeFile('bound-command'), String(process.pid)];
+}
+
+/** Kills a command that still runs after `timeout` ms, and returns whether it did so. `signal` ends the wait. */
+async function killWhenLate(
+  command: Pick<Subprocess, 'kill' | 'nodeChildProcess'>,
+  timeout: number,
+  signal: AbortSignal,
+): Promise<boolean> {
+  await sleep(timeout, undefined, { signal }).catch(() => {});
+  // After this process was blocked, Node runs its timers before it learns that the command has long ended.
+  if (!signal.aborted) await turn();
+  const { exitCode, signalCode } = command.nodeChildProcess;
+  if (signal.aborted || exitCode !== null || signalCode !== null) return false;
+  command.kill();
+  return true;
 }
 
 /** The reason why a killed command has not ended. */
@@ -129,7 +144,6 @@ export async function run(
     input: options.input ?? '',
     // execa's type knows descriptors up to 9, but it takes any.
     stdio: ['pipe', 'pipe', 'pipe', ...(options.inherit ?? []).map((fd) => fd as 3)],
-    timeout,
     forceKillAfterDelay: killDelay,
     reject: false,
     stripFinalNewline: true,
@@ -140,6 +154,7 @@ export async function run(
   const { onOutput } = options;
   if (onOutput !== undefined) running.stdout.on('data', (chunk: Buffer) => onOutput(String(chunk)));
   const ended = new AbortController();
+  const isKilled = killWhenLate(running, timeout, ended.signal);
   const result = await Promise.race([
     running,
     waitUntilStuck(running.pid, timeout + 2 * killDelay, ended.signal),
@@ -154,7 +169,7 @@ export async function run(
     );
   }
   if (result !== 'gone' && result.isCanceled) throw options.signal?.reason;
-  if (result === 'gone' || result.timedOut) {
+  if (result === 'gone' || (await isKilled)) {
     const said = result === 'gone' ? '' : result.stderr;
     throw new CommandError(`${command} did not end within ${timeout} ms.`, undefined, said, {
       timedOut: true,
