@@ -6,7 +6,7 @@ import { setImmediate as turn } from 'node:timers/promises';
 import { expect, it, onTestFinished } from 'vitest';
 import { run } from './run.ts';
 
-/** Blocks until the process whose pid is in the file $1 has ended, and then for longer than the timeout. */
+/** The file $1 has a pid. This blocks until that process has ended, and then for longer than the timeout. */
 const block =
   'until grep -qs "^State:.Z" "/proc/$(cat "$1" 2>/dev/null)/status"; do sleep 0.01; done; sleep 0.2';
 
