@@ -57,10 +57,20 @@ const promptFence = `
 Nice=-10
 `;
 
+/**
+ * dlm_controld gives up if udev has not linked its devices within 10 s. At boot, many LUNs can keep udev busy for longer. The
+ * kernel makes the devices itself, when the unit loads the module. udev keeps a link that is right.
+ */
+const deviceLinks = `
+# A busy udev must not prevent its start.
+[Service]
+ExecStartPre=-/bin/sh -c 'mkdir -p /dev/misc && ln -sf ../dlm-control ../dlm-monitor ../dlm_plock /dev/misc/'
+`;
+
 /** The services below an SR, with the settings of each. */
 const services = {
   corosync: noManualStop,
-  dlm: `${noManualStop}${quickStop}${killOnlyWhenSure}${promptFence}`,
+  dlm: `${noManualStop}${quickStop}${killOnlyWhenSure}${promptFence}${deviceLinks}`,
   iscsid: '',
   multipathd: '',
   // Its stop (blkdeactivate of lvm2) turns off the queueing of all multipath maps, and unmounts their filesystems.

@@ -17,15 +17,28 @@ const delay = 20;
 export const habits: Scenario = {
   name: 'habits',
   letter: 'y',
-  title: 'a clock steps, a watchdog is short, the array is away, and a host detaches',
+  title: 'udev is busy, a clock steps, a watchdog is short, the array is away, and a host detaches',
   proves:
-    'a host attaches an SR after its clock was set, and survives a stall of its monitor and a long outage of the array; the array keeps registrations through a power loss after another host has detached',
+    'a host starts its cluster without udev, attaches an SR after its clock was set, and survives a stall of its monitor and a long outage of the array; the array keeps registrations through a power loss after another host has detached',
   hosts: 2,
   async run(stage) {
     const { hosts, host, step, afterwards, vagrant } = stage;
     const [stays, leaves, target] = [host(1), host(2), vagrant.machine('target')];
     await step('a cluster without a fencing device', () => formCluster(hosts, 'storage'));
     afterwards(() => formCluster(hosts, 'power'));
+    await step(`${leaves.name} starts its cluster while udev handles no events`, async () => {
+      await stopCluster(leaves);
+      // As at boot, dlm has no devices yet.
+      await leaves.sh('modprobe -r gfs2 dlm; udevadm settle; test ! -e /dev/dlm-control; rm -rf /dev/misc');
+      await leaves.exec(['udevadm', 'control', '--stop-exec-queue']);
+      try {
+        await startCluster(leaves);
+        await completeCluster(hosts, 120);
+      } finally {
+        await leaves.exec(['udevadm', 'control', '--start-exec-queue']);
+      }
+      return 'quorate, and dlm runs';
+    });
     await step(`${stays.name} starts its cluster in 2015, with a watchdog of 10 s`, async () => {
       await stopCluster(stays);
       // ipmi_watchdog has this timeout by default.
