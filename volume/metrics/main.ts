@@ -23,6 +23,8 @@ import { keepMetricsOf, writeMetrics } from './xcp-rrdd/files.ts';
 
 /** Milliseconds between two updates. xcp-rrdd reads every 5 s, and pauses for a file without new values. */
 const interval = 4_000;
+/** Milliseconds that a slow update leaves to the host before the next one. */
+const shortestPause = 1_000;
 
 /** The textfile collector of Prometheus's node_exporter reads this file. */
 const metricsFile = `${hostPaths.prometheus}/gfs2-sr.prom`;
@@ -45,13 +47,14 @@ async function follow(ending: AbortSignal): Promise<void> {
   const usage = new XapiUsage();
   let before: Metrics | undefined;
   while (!ending.aborted) {
+    const next = performance.now() + interval;
     const srs = listAttached().flatMap((uuid) => findAttached(uuid) ?? []);
     if (srs.length === 0) return;
     const now = await collectMetrics(srs, guests);
     publish(now, before);
     void usage.follow(now);
     before = now;
-    await rest(interval, ending);
+    await rest(Math.max(next - performance.now(), shortestPause), ending);
   }
 }
 
