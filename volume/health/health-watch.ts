@@ -8,10 +8,17 @@ import { Worker } from 'node:worker_threads';
 import { canAnswerForHung } from '../../src/call/deadline.ts';
 import type { AttachedSr } from '../attached/attached.ts';
 
-/** The input of the watching thread. */
+/** The SR that a call describes. */
 export interface Watched {
   readonly sr: AttachedSr;
   readonly clustered: boolean;
+}
+
+/** The input of the watching thread. */
+export interface WatcherInput {
+  readonly watched: Watched;
+  /** `process.uptime()` before the thread's start. */
+  readonly created: number;
 }
 
 /** Answers SR.stat in place of a call that hangs, if the storage becomes unusable before the watch ends. */
@@ -20,7 +27,7 @@ export function watchHealth(watched: Watched): Disposable {
   // The watch needs its own thread, because the thread of the call may hang.
   const source = import.meta.filename.endsWith('.ts') ? 'ts' : 'cjs';
   const worker = new Worker(join(import.meta.dirname, `health-watcher.${source}`), {
-    workerData: watched,
+    workerData: { watched, created: process.uptime() } satisfies WatcherInput,
     // Pass the current variables, because a process in standby has changed them since it started, and Node
     // would give the thread the original ones.
     env: { ...process.env },

@@ -1,29 +1,29 @@
-/** The thread of health-watch.ts. */
+/**
+ * The thread of health-watch.ts. Most calls end before its first check. So it loads its modules late, because
+ * they cost more time than the call.
+ */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { workerData } from 'node:worker_threads';
-import { answerForHung } from '../../src/call/deadline.ts';
-import { calls } from '../../src/smapi/interface.ts';
-import { formatJson } from '../../src/smapi/json.ts';
-import { loadProvider } from '../providers/index.ts';
-import { describeSr } from './description.ts';
-import type { Watched } from './health-watch.ts';
+import type { WatcherInput } from './health-watch.ts';
 
-/** The shortest pause between two checks in milliseconds. Most calls end before the first check. */
-const interval = 1_000;
-/** The pause as a multiple of the last check's duration. It limits the load of many calls on a busy host. */
+/** The shortest pause before a check in milliseconds. */
+const shortestPause = 1_000;
+/** The longest pause. It leaves time for a check before the call's deadline. */
+const longestPause = 20_000;
+/**
+ * The pause as a multiple of the last check's duration, or at first of this thread's start. On a busy host, all
+ * calls are slow, and early checks would slow them down further.
+ */
 const pauseFactor = 5;
 
-async function watch({ sr, clustered }: Watched): Promise<never> {
-  for (let took = 0; ; ) {
-    await sleep(Math.max(interval, pauseFactor * took));
-    const { health } = await loadProvider(sr.provider);
-    const begun = performance.now();
-    const storage = await health?.(sr);
-    took = performance.now() - begun;
-    if (storage?.usable !== false) continue;
-    const stat = describeSr(sr, clustered, storage.space, storage.health);
-    answerForHung(formatJson(calls['SR.stat'].result.encode(stat, 'result')));
+async function watch({ watched, created }: WatcherInput): Promise<never> {
+  for (let begun = created; ; ) {
+    const took = 1000 * (process.uptime() - begun);
+    await sleep(Math.min(Math.max(shortestPause, pauseFactor * took), longestPause));
+    const { answerIfUnusable } = await import('./early-answer.ts');
+    begun = process.uptime();
+    await answerIfUnusable(watched);
   }
 }
 
-void watch(workerData as Watched);
+void watch(workerData as WatcherInput);
