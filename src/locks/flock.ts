@@ -70,8 +70,8 @@ export function isShareable(fd: number): boolean {
 /**
  * Locks an open file with flock(2), and tries again until the timeout.
  *
- * flock itself is unfair. So the waits between tries grow from 1 to 20 ms, with a random part, so that hosts
- * in a tight loop take turns.
+ * flock itself is unfair. So the waits between tries grow from 1 to 20 ms, or further on a slow host.
+ * They have a random part, so that hosts in a tight loop take turns.
  *
  * @param timeout milliseconds. The lock of a host that cannot be fenced never becomes free.
  * @param what the protected thing, for the message.
