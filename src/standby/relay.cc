@@ -43,8 +43,9 @@ namespace {
 // busy keeper only has other callers before us. Starting a process for each call would then take even longer.
 constexpr int kCheckInterval = 50;
 constexpr long kLimit = 10'000;
-// The maximum wait while the processors are busy. A process for each waiting call would add to their load.
-constexpr long kBusyLimit = 40'000;
+// The maximum wait while the processors are busy. A process for each waiting call would add to their load,
+// and would answer later than the keeper's processes. The keeper waits as long for the start of a process.
+constexpr long kBusyLimit = 120'000;
 constexpr int kQueue = 4096;
 constexpr int kStreams = 3;
 
