@@ -26,9 +26,10 @@ export interface Contents {
 }
 
 /**
- * Milliseconds to wait for a catalog's lock. Keep it short, because the user also wants to see the other SRs.
+ * Milliseconds to wait for a catalog's lock. It is below the limit of index.ts, so that the answer names the
+ * lock's owner and not the storage.
  */
-const timeout = 2_000;
+const timeout = 3_000;
 
 export const questions = {
   /** The state of the storage, with its free space. */

@@ -4,6 +4,7 @@ import { closeSync, openSync, readSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { lockCatalog } from '../../volume/store/lock.ts';
+import { gfs2Sr } from '../support/command-line.ts';
 import { VolumeHost } from '../support/volume-host.ts';
 
 /** Dies by SIGKILL with changes spilled into the catalog, so that only the journal has the old content. */
@@ -49,6 +50,18 @@ describe('a catalog whose writer died in the midst of a change', () => {
 });
 
 describe('a catalog that another process holds', () => {
+  it('is named by the command line, which does not blame the storage', async () => {
+    using host = new VolumeHost();
+    await host.makeSr();
+    using _lock = await lockCatalog(host.path, 'exclusive');
+    const ended = await Promise.all([[], ['volume', 'ls']].map((words) => gfs2Sr(words, host.environment)));
+    for (const { stdout, stderr } of ended) {
+      const said = `${stdout}${stderr}`.replace(/\s+/g, ' ');
+      expect(said).toMatch(new RegExp(`Process ${process.pid} .* has held the catalog`));
+      expect(said).not.toContain('has not answered');
+    }
+  });
+
   it('is waited for no longer than the deadline, and the message names it', async () => {
     using host = new VolumeHost();
     await host.makeSr();

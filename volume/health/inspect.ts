@@ -9,10 +9,6 @@ import { watchHealth } from './health-watch.ts';
 import { listImageFaults } from './image-faults.ts';
 import { describeFreeSpace, describeLostDisks } from './running-disks.ts';
 
-/**
- * Milliseconds to wait for the catalog's lock. After that, this call reports what the other calls wait for.
- */
-const timeout = 20_000;
 /** `gfs2-sr` lists all of them. */
 const mostFaults = 3;
 
@@ -39,7 +35,7 @@ export async function inspectSr(attached: AttachedSr): Promise<SrStat> {
         format,
         faults: listImageFaults(database, attached),
       }),
-      { evenDestroying: true, timeout },
+      { evenDestroying: true },
     );
     const space = measure(attached, provider.space);
     const health = healthOf(catalog) ?? storage?.health ?? ['Healthy', ''];

@@ -49,10 +49,11 @@ export async function readCatalog<T>(
   read: (catalog: Catalog) => T | Promise<T>,
   options: CatalogOptions = {},
 ): Promise<T> {
-  const answer = await readUnlessRecoveryNeeded(place, (catalog) => {
+  const checkAndRead = (catalog: Catalog): T | Promise<T> => {
     check(place, catalog, options);
     return read(catalog);
-  });
+  };
+  const answer = await readUnlessRecoveryNeeded(place, checkAndRead, { timeout: options.timeout });
   if (answer !== undefined) return answer.value;
   return await changeCatalog(place, read, { ...options, evenOutdated: true });
 }
@@ -133,7 +134,7 @@ export async function upgradeCatalog(
  */
 export async function identifySr(path: string): Promise<SrIdentity & Pick<Catalog, 'format'>> {
   const read = ({ identity, format }: Catalog) => ({ ...identity, format });
-  const answer = await readUnlessRecoveryNeeded({ path }, read, false);
+  const answer = await readUnlessRecoveryNeeded({ path }, read, { requiresClean: false });
   if (answer !== undefined) return answer.value;
   return await withLock({ path }, 'exclusive', (lock) => withWritable(lock, undefined, read, true));
 }
@@ -142,10 +143,10 @@ export async function identifySr(path: string): Promise<SrIdentity & Pick<Catalo
 async function readUnlessRecoveryNeeded<T>(
   place: FoundPlace,
   read: (catalog: Catalog) => T | Promise<T>,
-  requiresClean = true,
+  { requiresClean = true, timeout }: { requiresClean?: boolean; timeout?: number | undefined },
 ): Promise<{ value: T } | undefined> {
   const { path } = place;
-  return await withLock(place, 'shared', async (lock) => {
+  const readIfClean = async (lock: CatalogLock<'shared'>): Promise<{ value: T } | undefined> => {
     // Several readers may hold the lock, so none of them may roll back the change of a dead writer.
     if (hasHotJournal(path)) return undefined;
     const opened = openToRead(lock, place.uuid);
@@ -155,7 +156,8 @@ async function readUnlessRecoveryNeeded<T>(
     } finally {
       opened.database.close();
     }
-  });
+  };
+  return await withLock(place, 'shared', readIfClean, timeout);
 }
 
 /**
