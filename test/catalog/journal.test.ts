@@ -54,7 +54,9 @@ describe('a catalog that another process holds', () => {
     using host = new VolumeHost();
     await host.makeSr();
     using _lock = await lockCatalog(host.path, 'exclusive');
-    const ended = await Promise.all([[], ['volume', 'ls']].map((words) => gfs2Sr(words, host.environment)));
+    // A busy machine must not count as a storage that hangs.
+    const environment = { ...host.environment, GFS2_SR_DEADLINE_MS: '20000' };
+    const ended = await Promise.all([[], ['volume', 'ls']].map((words) => gfs2Sr(words, environment)));
     for (const { stdout, stderr } of ended) {
       const said = `${stdout}${stderr}`.replace(/\s+/g, ' ');
       expect(said).toMatch(new RegExp(`Process ${process.pid} .* has held the catalog`));
