@@ -53,9 +53,6 @@ constexpr long kPause = 1'000;
 // Time for a process to react. A process that is stopped by a signal has much less.
 constexpr long kAnswerLimit = 10'000;
 constexpr long kStoppedLimit = 50;
-// Time for a process to start or to prepare itself. If an overloaded host missed it, each call there would
-// cost two starts. Callers do not wait that long.
-constexpr long kStartLimit = 120'000;
 constexpr long kTick = 1'000;
 
 enum class State {

@@ -44,8 +44,10 @@ namespace {
 constexpr int kCheckInterval = 50;
 constexpr long kLimit = 10'000;
 // The maximum wait while the processors are busy. A process for each waiting call would add to their load,
-// and would answer later than the keeper's processes. The keeper waits as long for the start of a process.
-constexpr long kBusyLimit = 120'000;
+// and would answer later than the keeper's processes.
+constexpr long kBusyLimit = 80'000;
+// A pause between two checks adds up to a tenth.
+static_assert(kBusyLimit + kBusyLimit / 10 < kStartLimit, "A caller must give up before the keeper does");
 constexpr int kQueue = 4096;
 constexpr int kStreams = 3;
 
@@ -201,11 +203,10 @@ Received Receive(int connection, int milliseconds, Message& message) {
 }
 
 // Waits until a process has taken this caller, and returns its ID. Returns 0 if no process does, and -1 if
-// the connection was closed because that process was killed.
-pid_t WaitForTaker(int connection) {
+// the connection was closed because that process was killed. The limits count from `begun`.
+pid_t WaitForTaker(int connection, long begun) {
   const pid_t keeper = Peer(connection).pid;
-  const long begun = Now();
-  for (long waited = 0; signalled == 0; waited = Now() - begun) {
+  for (long waited = Now() - begun; signalled == 0; waited = Now() - begun) {
     if (waited >= kBusyLimit || (waited >= kLimit && !ProcessorsAreBusy())) break;
     int32_t number = 0;
     // The pauses grow, so that a long queue costs little.
@@ -261,10 +262,11 @@ int WaitForEnd(int connection, pid_t process) {
 // Passes the call to a process. Returns as WaitForEnd, or -1 if no process takes the call.
 int Relay(const char* bundle, char** entry) {
   const Address address = AddressOf(bundle);
+  const long begun = Now();
   for (int attempt = 0; attempt < 2; ++attempt) {
     const int connection = Reach(address, bundle);
     if (connection < 0 || Peer(connection).uid != geteuid()) return -1;
-    const pid_t process = WaitForTaker(connection);
+    const pid_t process = WaitForTaker(connection, begun);
     if (process == 0) return -1;
     if (process > 0 && HandOver(connection, entry)) return WaitForEnd(connection, process);
     close(connection);
