@@ -1,12 +1,15 @@
 /** Garbage collection beside others who want the same images. */
 import { once } from 'node:events';
-import { closeSync, openSync, writeSync } from 'node:fs';
+import { closeSync, openSync, readFileSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, it } from 'vitest';
 import { readQcow2Header } from '../../formats/qcow2/header.ts';
+import { catalogLockFile } from '../../volume/layout/sr-folder.ts';
+import { gfs2Sr } from '../support/command-line.ts';
 import { checkConsistent } from '../support/consistency.ts';
 import { fill, read, runs } from '../support/disk.ts';
+import { Guests } from '../support/guests.ts';
 import { long } from '../support/long.ts';
 import { pendingTask } from '../support/tasks.ts';
 import { VolumeHost } from '../support/volume-host.ts';
@@ -23,6 +26,23 @@ async function makeGarbage(host: VolumeHost, bytes: number): Promise<string> {
   await host.call('Volume.destroy', { sr: host.uuid, key: snapshot.key });
   return key;
 }
+
+it('leaves the catalog to the readers of other hosts while its running disks need no repair', async () => {
+  using host = new VolumeHost();
+  await host.makeSr({ 'image-format': 'qcow2' });
+  const guests = new Guests(host);
+  try {
+    await guests.start(await host.makeVolume(BigInt(size)));
+    // The first pass makes the SR's reserve.
+    await collectGarbage(host);
+    const trace = join(host.path, '..', 'trace');
+    const strace = ['strace', '-f', '-o', trace, '-e', 'trace=flock', '-P', catalogLockFile(host.path)];
+    expect((await gfs2Sr(['gc', 'run', host.uuid], host.environment, strace)).exitCode).toBe(0);
+    expect(new Set(readFileSync(trace, 'utf8').match(/LOCK_(SH|EX)/g))).toEqual(new Set(['LOCK_SH']));
+  } finally {
+    guests.kill();
+  }
+});
 
 it('is done once by two hosts that collect at the same time, and each merge by one of them', async () => {
   using host = new VolumeHost();

@@ -39,6 +39,22 @@ export async function recoverLeaf(
 }
 
 /**
+ * Does the part of {@link recoverLeaf} that changes neither rows nor files. The catalog must have no intents.
+ *
+ * @returns false if {@link recoverLeaf} is needed.
+ */
+export async function recoverCleanLeaf(
+  database: CatalogReader,
+  folder: string,
+  disk: RunningDisk,
+  leaf: Image,
+): Promise<boolean> {
+  if (findWrittenParent(database, folder, disk, leaf) !== undefined) return false;
+  await disk.recover?.();
+  return !hasOrphanedMerge(srImage(folder, leaf));
+}
+
+/**
  * Gives a volume its raw image back if the kernel writes to that, below an empty overlay. That is the state between the two steps of a
  * snapshot, and of a return to the kernel.
  *
@@ -47,21 +63,31 @@ export async function recoverLeaf(
 export async function dropUnusedOverlay(
   database: CatalogWriter,
   folder: string,
-  { path }: RunningDisk,
+  disk: RunningDisk,
   leaf: Image,
 ): Promise<Image> {
-  const parent = leaf.parent === undefined ? undefined : findImage(database, leaf.parent);
-  if (parent === undefined || path !== imageFile(folder, parent)) return leaf;
+  const parent = findWrittenParent(database, folder, disk, leaf);
+  if (parent === undefined) return leaf;
   const file = imageFile(folder, leaf);
   if (!formatDriver(leaf.format).isEmpty(file)) {
     throw new PluginError(
       'ImageDamaged',
-      `The image ${file} has data, although its running disk writes to ${path}. Shut down the VM, and check its disk.`,
+      `The image ${file} has data, although its running disk writes to ${disk.path}. Shut down the VM, and check its disk.`,
     );
   }
   await moveToParent(database, folder, [], { parent, child: leaf });
   faultPoint('return.rows');
   return findImage(database, parent.uuid) ?? parent;
+}
+
+function findWrittenParent(
+  database: CatalogReader,
+  folder: string,
+  { path }: RunningDisk,
+  leaf: Image,
+): Image | undefined {
+  const parent = leaf.parent === undefined ? undefined : findImage(database, leaf.parent);
+  return parent !== undefined && path === imageFile(folder, parent) ? parent : undefined;
 }
 
 /** A merge into a raw image can die before its last step. Then the image above still names the merged one as its parent. */
