@@ -126,8 +126,10 @@ async function reserve(host: Host, paths: readonly string[]): Promise<void> {
   await persist(host, paths.slice(0, 1), '--reserve --param-rk=1 --prout-type=5');
 }
 
+/** An idle path keeps the unit attention of an earlier `--clear`, and its next command fails. sg_turs receives it. */
 async function persist(host: Host, paths: readonly string[], action: string): Promise<void> {
-  await host.sh(`for path; do sg_persist --out ${action} "/dev/$path" || exit; done`, paths);
+  const script = `sg_turs --number=3 "/dev/$path" >/dev/null 2>&1 || true; sg_persist --out ${action} "/dev/$path"`;
+  await host.sh(`for path; do ${script} || exit; done`, paths);
 }
 
 /** The command that writes a block to the device `$1`. */
