@@ -2,6 +2,7 @@
 import { closeSync, mkdirSync, openSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
+import { execa } from 'execa';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { hostUuid } from '../../src/host-uuid.ts';
 import { tryLockUnchecked } from '../../src/locks/flock.ts';
@@ -107,6 +108,17 @@ it.each([1, 2, 3])(
     checkConsistent(host);
   },
 );
+
+it('two processes that plan an upgrade do not take each other for a running disk', async () => {
+  await makeVolumes();
+  makeEarlier(host.path, 3);
+  const script = `
+    const { upgrade } = await import('${new URL('../../cli/sr/upgrade.ts', import.meta.url)}');
+    for (let round = 0; round < 1000; round++) await upgrade(['${sr}'], { print() {} });`;
+  const plan = () =>
+    execa(process.execPath, ['--input-type=module', '--eval', script], { env: host.environment });
+  await expect(Promise.all([plan(), plan()])).resolves.toHaveLength(2);
+});
 
 it('whatever would change an SR of an earlier format, or run a disk on it, is refused in words', async () => {
   const [volume, snapshot] = await makeVolumes();

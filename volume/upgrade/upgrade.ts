@@ -10,7 +10,7 @@ import { isImageFileLocked } from '../images/image-file-lock.ts';
 import { volumesInUse } from '../images/in-use.ts';
 import { imageName, imagesFolder } from '../layout/sr-folder.ts';
 import { loadProvider, type Sharer } from '../providers/index.ts';
-import { changeCatalog, readCatalog, upgradeCatalog } from '../store/catalog.ts';
+import { type Catalog, changeCatalog, readCatalog, upgradeCatalog } from '../store/catalog.ts';
 import { listKnownFormats } from '../store/known-formats.ts';
 
 /** The plan of an upgrade. */
@@ -31,15 +31,18 @@ export type ListSharers = () => Promise<readonly Sharer[]>;
  * @throws as readCatalog.
  */
 export async function planUpgrade(sr: AttachedSr, listSharers = sharersOf(sr)): Promise<UpgradePlan> {
-  return await readCatalog(
+  const plan = async ({ database, format }: Catalog): Promise<UpgradePlan> => ({
+    from: format,
+    to: schemaVersion,
+    obstacles: format === schemaVersion ? [] : await findObstacles(sr, database, listSharers),
+  });
+  const latest = await readCatalog(
     sr,
-    async ({ database, format }) => ({
-      from: format,
-      to: schemaVersion,
-      obstacles: format === schemaVersion ? [] : await findObstacles(sr, database, listSharers),
-    }),
+    (catalog) => (catalog.format === schemaVersion ? plan(catalog) : undefined),
     { evenDestroying: true },
   );
+  // Two inspections at once would take each other's locks for running disks. So this needs the exclusive lock.
+  return latest ?? (await changeCatalog(sr, plan, { evenDestroying: true, evenOutdated: true }));
 }
 
 /**
