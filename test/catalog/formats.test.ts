@@ -1,5 +1,14 @@
 /** SRs of earlier formats: they are only read, until an admin upgrades them. */
-import { closeSync, mkdirSync, openSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import {
+  closeSync,
+  mkdirSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { execa } from 'execa';
@@ -109,15 +118,27 @@ it.each([1, 2, 3])(
   },
 );
 
-it('two processes that plan an upgrade do not take each other for a running disk', async () => {
+it.each([
+  { work: 'plan an upgrade', module: 'cli/sr/upgrade.ts', call: 'upgrade([sr.uuid], { print() {} })' },
+  { work: 'detach an SR', module: 'volume/providers/path/index.ts', call: 'pathProvider.detach(sr)' },
+])('two processes that $work do not take each other for a running disk', async ({ module, call }) => {
   await makeVolumes();
   makeEarlier(host.path, 3);
   const script = `
-    const { upgrade } = await import('${new URL('../../cli/sr/upgrade.ts', import.meta.url)}');
-    for (let round = 0; round < 1000; round++) await upgrade(['${sr}'], { print() {} });`;
-  const plan = () =>
+    const product = await import('${new URL(`../../${module}`, import.meta.url)}');
+    const sr = ${JSON.stringify({ uuid: sr, path: host.path })};
+    for (let round = 0; round < 1000; round++) await product.${call};`;
+  const inspect = () =>
     execa(process.execPath, ['--input-type=module', '--eval', script], { env: host.environment });
-  await expect(Promise.all([plan(), plan()])).resolves.toHaveLength(2);
+  await expect(Promise.all([inspect(), inspect()])).resolves.toHaveLength(2);
+});
+
+it('an SR of an earlier format can be detached after the loss of its folder of images', async () => {
+  await makeVolumes();
+  makeEarlier(host.path, 3);
+  rmSync(join(host.path, 'images'), { recursive: true });
+  await host.call('SR.detach', { sr });
+  expect(await host.call('Plugin.ls', {})).toEqual([]);
 });
 
 it('whatever would change an SR of an earlier format, or run a disk on it, is refused in words', async () => {

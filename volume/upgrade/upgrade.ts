@@ -1,16 +1,15 @@
 /** Upgrades an SR to the latest format, when an admin requests it. docs/internals/sr-format.md lists the steps. */
-import { readdirSync } from 'node:fs';
 import { PluginError } from '../../src/smapi/errors.ts';
 import type { AttachedSr } from '../attached/attached.ts';
 import { listHosts, recordHost } from '../catalog/hosts.ts';
 import type { CatalogReader, CatalogWriter } from '../catalog/locked.ts';
 import { schemaVersion } from '../catalog/schema.ts';
 import { listBareVolumes } from '../catalog/volumes.ts';
-import { isImageFileLocked } from '../images/image-file-lock.ts';
+import { findLockedImageFiles } from '../images/image-file-lock.ts';
 import { volumesInUse } from '../images/in-use.ts';
 import { imageName, imagesFolder } from '../layout/sr-folder.ts';
 import { loadProvider, type Sharer } from '../providers/index.ts';
-import { type Catalog, changeCatalog, readCatalog, upgradeCatalog } from '../store/catalog.ts';
+import { changeCatalog, readCatalog, upgradeCatalog } from '../store/catalog.ts';
 import { listKnownFormats } from '../store/known-formats.ts';
 
 /** The plan of an upgrade. */
@@ -31,18 +30,15 @@ export type ListSharers = () => Promise<readonly Sharer[]>;
  * @throws as readCatalog.
  */
 export async function planUpgrade(sr: AttachedSr, listSharers = sharersOf(sr)): Promise<UpgradePlan> {
-  const plan = async ({ database, format }: Catalog): Promise<UpgradePlan> => ({
-    from: format,
-    to: schemaVersion,
-    obstacles: format === schemaVersion ? [] : await findObstacles(sr, database, listSharers),
-  });
-  const latest = await readCatalog(
+  return await readCatalog(
     sr,
-    (catalog) => (catalog.format === schemaVersion ? plan(catalog) : undefined),
+    async ({ database, format }) => ({
+      from: format,
+      to: schemaVersion,
+      obstacles: format === schemaVersion ? [] : await findObstacles(sr, database, listSharers),
+    }),
     { evenDestroying: true },
   );
-  // Two inspections at once would take each other's locks for running disks. So this needs the exclusive lock.
-  return latest ?? (await changeCatalog(sr, plan, { evenDestroying: true, evenOutdated: true }));
 }
 
 /**
@@ -97,8 +93,7 @@ async function findObstacles(
     );
   }
   // List the files instead of the rows, because rows from a backup may be incomplete.
-  const folder = imagesFolder(sr.path);
-  const used = new Set(readdirSync(folder).filter((name) => isImageFileLocked(`${folder}/${name}`)));
+  const used = await findLockedImageFiles(imagesFolder(sr.path));
   if (used.size === 0) return [];
   const volumes = listBareVolumes(database).filter(({ image }) => used.has(imageName(image)));
   return [volumesInUse(volumes, 'the SR is upgraded').message];

@@ -1,5 +1,5 @@
 /** SRs in a directory of one host, for demonstrations, development and tests. */
-import { accessSync, constants, existsSync, rmSync, statfsSync } from 'node:fs';
+import { accessSync, constants, existsSync, rmSync, statfsSync, statSync } from 'node:fs';
 import { isUsed } from '../../../formats/locks/index.ts';
 import { syncDirectory } from '../../../src/atomic-file.ts';
 import { waitsFor } from '../../../src/call/deadline.ts';
@@ -19,10 +19,10 @@ import { isReadOnly } from '../../catalog/sr-formats.ts';
 import { type BareVolume, listBareVolumes } from '../../catalog/volumes.ts';
 import { parseDeviceConfig } from '../../config/device-config.ts';
 import { freeingLimit } from '../../images/files.ts';
-import { isImageFileLocked } from '../../images/image-file-lock.ts';
+import { findLockedImageFiles } from '../../images/image-file-lock.ts';
 import { volumesInUse } from '../../images/in-use.ts';
 import { ImageLocks, srImage } from '../../images/lock.ts';
-import { catalogFile, imageFile, imagesFolder, locksFolder } from '../../layout/sr-folder.ts';
+import { catalogFile, imageFile, imageName, imagesFolder, locksFolder } from '../../layout/sr-folder.ts';
 import { changeCatalog, identifySr, readCatalog } from '../../store/catalog.ts';
 import { identifyDamaged } from '../../store/identify.ts';
 import { lockCatalog } from '../../store/lock.ts';
@@ -105,14 +105,15 @@ async function detach(sr: AttachedSr): Promise<void> {
   try {
     running = await readCatalog(
       sr,
-      ({ database, format }) => {
-        const isRunning = (image: Intent): boolean =>
-          isReadOnly(format) ? isImageFileLocked(imageFile(sr.path, image)) : isUsed(srImage(sr.path, image));
-        return listBareVolumes(database).filter(({ image }) => isRunning(image));
+      async ({ database, format }) => {
+        const volumes = listBareVolumes(database);
+        if (!isReadOnly(format)) return volumes.filter(({ image }) => isUsed(srImage(sr.path, image)));
+        const folder = imagesFolder(sr.path);
+        if (statSync(folder, { throwIfNoEntry: false }) === undefined) return [];
+        const locked = await findLockedImageFiles(folder);
+        return volumes.filter(({ image }) => locked.has(imageName(image)));
       },
-      {
-        evenDestroying: true,
-      },
+      { evenDestroying: true },
     );
   } catch (error) {
     // A disk cannot run on storage that is unreachable. It can run if only the catalog is damaged.
