@@ -20,6 +20,7 @@ export const adopt: Scenario = {
   async run(stage) {
     const { host, hosts, target, step, afterwards } = stage;
     const [heir, owner] = [host(1), host(2)];
+    await Promise.all(hosts.map(leaveCluster));
     afterwards(() => Promise.all(hosts.map(leaveCluster)));
     await step('a cluster of one host each', async () => {
       await Promise.all(hosts.map((each) => beginCluster(each)));
