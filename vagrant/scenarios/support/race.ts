@@ -27,6 +27,7 @@ export interface Added {
 interface Racer {
   readonly host: Host;
   isLost: boolean;
+  hadTurn: boolean;
 }
 
 /** A racer that has the disk. */
@@ -54,7 +55,7 @@ export class Race {
   /** Has a host want the disk from now on. */
   async join(host: Host): Promise<void> {
     await putProgram(host, 'append-records');
-    const racer: Racer = { host, isLost: false };
+    const racer: Racer = { host, isLost: false, hadTurn: false };
     this.#running.set(
       racer,
       this.#run(racer).catch((error: unknown) => {
@@ -129,10 +130,18 @@ export class Race {
       if (disk !== undefined) {
         await this.#write(racer, disk.device);
         await disk.deactivate();
+        racer.hadTurn = true;
+        await this.#waitForNewRacers();
       }
       // Who just had it lets others try.
       await sleep(disk === undefined ? 200 : 1_500);
     }
+  }
+
+  /** The lock of a disk has no queue. Without this pause, a new racer can lose every try for minutes. */
+  async #waitForNewRacers(): Promise<void> {
+    while (!this.#isOver && [...this.#running.keys()].some(({ hadTurn, isLost }) => !hadTurn && !isLost))
+      await sleep(200);
   }
 
   async #write(racer: Racer, device: string): Promise<void> {
