@@ -85,7 +85,8 @@ it('pauses disks until the array has space, also while it does not answer', asyn
   array.free = 2 ** 20;
   await monitor.ask(lun);
   expect(await writer.written).toMatchObject({ exitCode: 0 });
-  expect(await healthOf(sr)).toEqual(['Healthy', '']);
+  // The watcher removes the mark of the pause only after the writes have resumed.
+  await vi.waitFor(async () => expect(await healthOf(sr)).toEqual(['Healthy', '']), patience);
   await disks.call('Datapath.detach', disk);
 });
 
