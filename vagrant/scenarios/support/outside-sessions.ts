@@ -8,6 +8,8 @@ import type { Host } from './host.ts';
 const name = 'lab-sessions';
 const iqn = targets.pool;
 const addresses = portals.pool.map(({ address, port, group }) => `${address}:${port},${group}`);
+/** Seconds for the logins, and for udev to handle every LUN on every path. */
+const loginSeconds = 300;
 
 const script = `#!/bin/bash
 set -eu
@@ -27,7 +29,7 @@ After=iscsid.service multipathd.service
 [Service]
 Type=oneshot
 RemainAfterExit=yes
-TimeoutStartSec=300
+TimeoutStartSec=${loginSeconds}
 ExecStart=/usr/local/sbin/${name}
 
 [Install]
@@ -40,10 +42,11 @@ export async function logInOutside(hosts: readonly Host[]): Promise<void> {
     hosts.map(async (host) => {
       await put(host, `/usr/local/sbin/${name}`, script);
       await put(host, `/etc/systemd/system/${name}.service`, unit);
-      await host.sh('chmod 0755 "$1"; systemctl daemon-reload; systemctl enable --quiet --now "$2"', [
+      await host.sh('chmod 0755 "$1"; systemctl daemon-reload; systemctl enable --quiet "$2"', [
         `/usr/local/sbin/${name}`,
         `${name}.service`,
       ]);
+      await host.exec(['systemctl', 'start', `${name}.service`], { timeout: loginSeconds * 1000 });
     }),
   );
 }
