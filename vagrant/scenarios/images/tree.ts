@@ -13,6 +13,8 @@ const whole = 8;
 const part = 1;
 /** Clones that a host keeps. */
 const kept = 2;
+/** A slow machine takes longer than `seconds` for them. Only the last of these rounds destroys a clone. */
+const leastRounds = kept + 1;
 
 interface Clone {
   readonly volume: Volume;
@@ -30,19 +32,11 @@ export async function branchTogether({ hosts, host, step }: Stage, sr: Sr): Prom
   const collector = host(3);
   const clones: Clone[] = [];
 
-  await step(`${seconds} s in one tree`, async () => {
+  await step(`at least ${seconds} s and ${leastRounds} rounds in one tree`, async () => {
     const end = Date.now() + seconds * 1000;
-    let merged = 0;
-    const collect = async (): Promise<void> => {
-      while (Date.now() < end) {
-        const { stdout } = await collector.exec(['gfs2-sr', 'gc', 'run', sr.uuid], { timeout: 300_000 });
-        merged += Number(/: (\d+) images merged/.exec(stdout)?.[1]);
-      }
-    };
-    const [rounds] = await Promise.all([
-      Promise.all(branching.map((each) => branch(each, sr, golden, end, clones))),
-      collect(),
-    ]);
+    const work = Promise.all(branching.map((each) => branch(each, sr, golden, end, clones)));
+    const [rounds, merged] = await Promise.all([work, collectDuring(work, collector, sr)]);
+    assert.ok(merged > 0, `${collector.name} merged nothing while the other hosts worked`);
     return `${branching.map(({ name }, index) => `${name} ${rounds[index]} rounds`).join(', ')}; ${collector.name} merged ${merged} images meanwhile`;
   });
   await step('what is there afterwards', async () => {
@@ -76,11 +70,26 @@ export async function branchTogether({ hosts, host, step }: Stage, sr: Sr): Prom
   await host(1).call('Volume.destroy', { sr: sr.uuid, key: golden.key });
 }
 
+/** Collects garbage again and again until `work` ends; answers how many images were merged. */
+async function collectDuring(work: Promise<unknown>, host: Host, sr: Sr): Promise<number> {
+  let working = true;
+  const stop = (): void => {
+    working = false;
+  };
+  work.then(stop, stop);
+  let merged = 0;
+  while (working) {
+    const { stdout } = await host.exec(['gfs2-sr', 'gc', 'run', sr.uuid], { timeout: 300_000 });
+    merged += Number(/: (\d+) images merged/.exec(stdout)?.[1]);
+  }
+  return merged;
+}
+
 /** Adds the clones that stay to `clones`; answers how many it made. */
 async function branch(host: Host, sr: Sr, golden: Volume, end: number, clones: Clone[]): Promise<number> {
   const own: Clone[] = [];
   let rounds = 0;
-  while (Date.now() < end) {
+  while (rounds < leastRounds || Date.now() < end) {
     const snapshot = await host.call('Volume.snapshot', { sr: sr.uuid, key: golden.key });
     const volume = await host.call('Volume.clone', { sr: sr.uuid, key: snapshot.key });
     const sha256 = await writeTwice(host, sr, volume);
