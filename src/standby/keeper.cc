@@ -238,7 +238,8 @@ class Keeper {
                                           [&](const Process& one, const Process& other) { return since(one) < since(other); });
     const bool last = std::count_if(processes_.begin(), processes_.end(),
                                     [](const Process& each) { return each.state == State::kIdle; }) == 1;
-    const long calls = std::min(calls_, 100L);
+    // The call that started the keeper counts before it connects.
+    const long calls = std::clamp(calls_, 1L, 100L);
     const long least = kIdleStarts * start_time_;
     const long limit =
         std::min(kIdleLimit, last ? std::max(kFirstLimit, least) * calls * calls : std::max(kSurplusLimit, least));

@@ -118,13 +118,16 @@ int Lock(const std::string& folder) {
   return -1;
 }
 
-// Starts a keeper as a child of init. It inherits only the lock of this call, and keeps it until callers can
-// connect.
+// Starts a keeper as a child of init, and waits until callers can connect. Until then, the keeper shares the
+// lock of this call.
 void StartKeeper(const sockaddr_un& name, const char* bundle) {
   // Remove the socket of a killed keeper.
   unlink(name.sun_path);
   const int listener = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-  if (listener < 0 || bind(listener, reinterpret_cast<const sockaddr*>(&name), sizeof name) != 0) {
+  // The keeper closes this pipe when it listens.
+  int ready[2];
+  if (listener < 0 || bind(listener, reinterpret_cast<const sockaddr*>(&name), sizeof name) != 0 ||
+      pipe2(ready, O_CLOEXEC) != 0) {
     close(listener);
     return;
   }
@@ -150,7 +153,11 @@ void StartKeeper(const sockaddr_un& name, const char* bundle) {
     _exit(127);
   }
   close(listener);
+  close(ready[1]);
   if (child > 0) waitpid(child, nullptr, 0);
+  pollfd waiting = {ready[0], POLLIN, 0};
+  poll(&waiting, 1, kLimit);
+  close(ready[0]);
 }
 
 // Whether the folder is missing or belongs to this user. In a folder of another user, that user could own the
@@ -185,7 +192,11 @@ int Reach(const Address& address, const char* bundle) {
     if (lock < 0) continue;
     // Another call may have started the keeper just now.
     connection = Connect(address.name);
-    if (connection < 0 && IsAbsent(errno)) StartKeeper(address.name, bundle);
+    if (connection < 0 && IsAbsent(errno)) {
+      StartKeeper(address.name, bundle);
+      // On a busy host, the start can take longer than the limit of this loop.
+      connection = Connect(address.name);
+    }
     close(lock);
     if (connection >= 0) return connection;
   }
