@@ -320,6 +320,26 @@ describe('on a slow host', long, () => {
     writeFileSync(program, `${atStart}\n${readText(program)}`);
   }
 
+  it('they take the call that started their keeper, even if that start is slow', async () => {
+    install(`${whileGate} ${pause(50)}`);
+    const delay = [
+      '-f',
+      '-qq',
+      '-o',
+      '/dev/null',
+      '-e',
+      'trace=listen',
+      '-e',
+      'inject=listen:delay_enter=1s',
+    ];
+    const entry = entryFile(volumePluginFolder, 'Plugin.query', root);
+    const call = runProcess('strace', [...delay, entry, '--json'], request, environment);
+    await until(() => standing().length > 0);
+    const [first] = standing();
+    rmSync(gate);
+    expect(await call).toMatchObject({ exitCode: 0, stderr: String(first) });
+  });
+
   it('they take later calls after the first caller gave up', async () => {
     install(`${whileGate} ${pause(50)}`);
     const first = query(['--json'], request, {}, root);
