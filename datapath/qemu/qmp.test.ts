@@ -19,9 +19,9 @@ async function startFakeQemu(timeOf: (command: string) => number): Promise<strin
     createInterface({ input: connection })
       .on('error', () => {})
       .on('line', (line) => {
-        const { execute } = JSON.parse(line) as { execute: string };
+        const { execute, id } = JSON.parse(line) as { execute: string; id?: string };
         vi.advanceTimersByTime(timeOf(execute));
-        connection.write(`${JSON.stringify({ return: execute })}\n`);
+        connection.write(`${JSON.stringify({ return: execute, id })}\n`);
       });
   });
   onTestFinished(() => void server.close());

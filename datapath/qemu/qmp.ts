@@ -21,16 +21,19 @@ export interface Qmp {
 /** A command that QEMU refused, in its words. */
 export class QmpRefusal extends Error {}
 
-/** A line from QEMU: a result, an error, its greeting or an event. */
+/** A line from QEMU: a result, an error or an event. */
 interface Message {
+  /** The id of the command. An error lacks it if QEMU could not parse the command. */
+  readonly id?: string;
   readonly return?: unknown;
   readonly error?: { readonly desc: string };
-  readonly QMP?: unknown;
 }
 
 /**
  * Connects to a process of QEMU, and waits for its greeting. QEMU greets after it has processed its command
  * line.
+ *
+ * If a caller gives up or dies during a command, QEMU sends the answer to the next connection. So each command has an id.
  *
  * @param timeout milliseconds for each command, so that a slow process can complete a change of many steps. A command
  * that is repeated to wait for a state has that time only once.
@@ -45,14 +48,17 @@ export async function withQmp<T>(socket: string, timeout: number, use: (qmp: Qmp
   connection.on('close', () => fail('it has closed the connection'));
   const lines = createInterface({ input: connection })[Symbol.asyncIterator]();
 
-  const next = async (): Promise<Message> => {
+  const next = async (): Promise<string> => {
     const { value, done } = await Promise.race([lines.next(), failure.promise]);
-    if (done === true) return await failure.promise;
-    return JSON.parse(value) as Message;
+    return done === true ? await failure.promise : value;
   };
-  const answer = async (): Promise<unknown> => {
+  let isNegotiated = false;
+  const answer = async (id: string): Promise<unknown> => {
     for (;;) {
-      const message = await next();
+      const message = JSON.parse(await next()) as Message;
+      // Earlier versions send no ids. The answers to their commands come before the end of the negotiation.
+      const isOwn = message.id === undefined ? isNegotiated : message.id === id;
+      if (!isOwn) continue;
       if (message.error !== undefined) throw new QmpRefusal(message.error.desc);
       if ('return' in message) return message.return;
     }
@@ -67,20 +73,27 @@ export async function withQmp<T>(socket: string, timeout: number, use: (qmp: Qmp
       clearTimeout(timer);
     }
   };
-  let last = { line: '', end: 0 };
+  let last = { request: '', end: 0 };
   const execute: Qmp['execute'] = async (command, parameters) => {
-    const line = `${JSON.stringify({ execute: command, arguments: parameters })}\n`;
-    if (line !== last.line) last = { line, end: performance.now() + timeout };
+    const request = JSON.stringify([command, parameters]);
+    if (request !== last.request) last = { request, end: performance.now() + timeout };
     return await until(last.end, command, () => {
-      connection.write(line);
-      return answer();
+      // The id is short, because QEMU reads each byte by a system call.
+      const id = Math.random().toString(36).slice(2, 10);
+      connection.write(`${JSON.stringify({ execute: command, arguments: parameters, id })}\n`);
+      return answer(id);
     });
   };
   try {
     await until(performance.now() + timeout, 'its greeting', async () => {
-      while ((await next()).QMP === undefined);
+      // The lines before the greeting are for an earlier connection, which may have read a part of them.
+      while (!(await next()).startsWith('{"QMP"'));
     });
-    await execute('qmp_capabilities');
+    await execute('qmp_capabilities').catch((error: unknown) => {
+      // The same command of an earlier connection can take effect on this one.
+      if (!(error instanceof QmpRefusal && error.message.includes('already complete'))) throw error;
+    });
+    isNegotiated = true;
     return await use({ execute });
   } finally {
     connection.destroy();
