@@ -68,6 +68,12 @@ export async function unlimitVm(uuid: string, all = listGuestDisks()): Promise<r
 async function drain(disk: GuestDisk, timeout: number): Promise<void> {
   const end = performance.now() + timeout;
   let isLate = false;
+  let hasWarned = false;
+  // xenopsd removes the back ends after a failure, too. So the requests must still end.
+  const warn = (error: unknown): void => {
+    if (!hasWarned) log('warning', `the disk ${disk.path} cannot complete its requests: ${messageOf(error)}`);
+    hasWarned = true;
+  };
   for (let quiet = 0; quiet < quietChecks; await sleep(isLate ? 10 * interval : interval)) {
     quiet = disk.hasRequests() ? 0 : quiet + 1;
     if (quiet > 0) continue;
@@ -79,7 +85,7 @@ async function drain(disk: GuestDisk, timeout: number): Promise<void> {
       );
     }
     if (isLate) disk.failRequests();
-    else await disk.letPass();
+    else await disk.letPass().catch(warn);
   }
 }
 

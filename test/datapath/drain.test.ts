@@ -52,6 +52,12 @@ it('fails the requests that the storage does not answer', async () => {
   expect(disk.hasRequests()).toBe(false);
 });
 
+it('ends the requests also if they cannot pass because of an error', async () => {
+  const disk = { ...fakeDisk('5', 'failRequests'), letPass: () => Promise.reject(new Error('EMFILE')) };
+  await drainVm(vm, 500, [disk]);
+  expect(disk.hasRequests()).toBe(false);
+});
+
 it('does not take a silent xenstore for a VM without disks', async () => {
   put('bin/xenstore-read', '#!/bin/sh\necho "xs_open: Connection refused" >&2; exit 1');
   await expect(drainVm(vm, 100, [fakeDisk('5', 'letPass')])).rejects.toThrow('xenstore does not answer');
