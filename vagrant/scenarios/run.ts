@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { fenceEvents } from '../lab/fence.ts';
 import { IscsiTarget } from '../lab/target.ts';
 import { TimeLimitError, withinMinutes } from '../lab/time-limit.ts';
-import { InfrastructureError, type Vagrant } from '../lib/index.ts';
+import { CommandFailure, InfrastructureError, type Vagrant } from '../lib/index.ts';
 import type { Scenario, Stage } from './scenario.ts';
 import { haveCluster } from './support/cluster.ts';
 import { keepEvidence } from './support/evidence.ts';
@@ -115,6 +115,8 @@ async function runOne(scenario: Scenario, { vagrant, hosts: names, print }: RunO
   } catch (error) {
     // The clean-up can take minutes.
     print(`  cleans up after: ${messageOf(error)}`);
+    // The message has only the command's last line, which can be the end of a backtrace.
+    if (error instanceof CommandFailure) print(error.result.stderr.trimEnd());
     // A fault that stays would make the clean-up wait for its time limits, and the next scenario fail.
     await Promise.all(
       ['target', ...names].map((name) =>
