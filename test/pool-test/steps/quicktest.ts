@@ -17,7 +17,7 @@ const suites = {
   'qt-data': 'Quicktest_vdi_ops_data_integrity',
 } as const;
 
-/** Tests that fail for a cause in xapi. docs/requirements.md names each cause. */
+/** Tests that fail for a cause in xapi. ../README.md names each cause. */
 const failsInXapi = /vdi_data_destroy_test|delta export\/import to\/from VHD/;
 
 /** Seconds. One suite copies several GiB. */

@@ -20,7 +20,7 @@ import { requireEmpty } from './install.ts';
 /** The suite has one folder for each type of SR. This type is nearest to ours. */
 const folder = 'tests/storage/lvmoiscsi';
 
-/** The folder's other tests repeat quicktest, need a spare disk or a second pool, or expect sm (docs/requirements.md). */
+/** The folder's other tests repeat quicktest, need a spare disk or a second pool, or expect sm (../README.md). */
 const parts = {
   'xt-disks': [
     'test_create_and_destroy_sr',
