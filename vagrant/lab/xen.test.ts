@@ -5,6 +5,7 @@ const definition = `<domain type='qemu'>
   <name>lab-host2</name>
   <memory unit='KiB'>1048576</memory>
   <currentMemory unit='KiB'>1048576</currentMemory>
+  <vcpu placement='static'>1</vcpu>
   <os>
     <type arch='x86_64' machine='pc-i440fx-7.2'>hvm</type>
     <kernel>/boxes/one/vmlinuz</kernel>
@@ -30,6 +31,12 @@ test('a definition with Xen starts it with the kernel, its words and its initram
   expect(edited).toContain("<memory unit='MiB'>1536</memory>");
   for (const gone of ['<kernel>', '<initrd>', '<cmdline>', "mode='maximum'"])
     expect(edited).not.toContain(gone);
+});
+
+test('dom0 gets all processors of the machine', () => {
+  const edited = xenDefinition(definition, 2);
+  expect(edited.match(/<vcpu.*/g)).toEqual(['<vcpu>2</vcpu>']);
+  expect(edited).not.toContain('dom0_max_vcpus');
 });
 
 test('under KVM the processor stays as it is', () => {

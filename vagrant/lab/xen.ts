@@ -15,16 +15,17 @@ const startLimit = 300_000;
 /** The last two arguments are for emulated processors. Without them, dom0 and guests fail at random after some minutes. */
 const xenArguments = [
   ...['console=com1', 'com1=115200,8n1', 'noreboot', `dom0_mem=${dom0Memory}M,max:${dom0Memory}M`],
-  ...['dom0_max_vcpus=1', 'xpti=0', 'spec-ctrl=no,eager-fpu'],
+  ...['xpti=0', 'spec-ctrl=no,eager-fpu'],
 ].join(' ');
 
 /**
  * Starts a machine that is off with Xen, and the daemons that guests need in dom0.
  *
+ * @param processors of the machine. dom0 gets all of them.
  * @returns `undo` removes Xen again. The next start is without it.
  */
-export async function startWithXen(machine: Machine): Promise<{ undo(): Promise<void> }> {
-  const before = await machine.redefine(xenDefinition);
+export async function startWithXen(machine: Machine, processors = 1): Promise<{ undo(): Promise<void> }> {
+  const before = await machine.redefine((xml) => xenDefinition(xml, processors));
   const undo = async (): Promise<void> => {
     await machine.redefine(() => before);
   };
@@ -67,7 +68,7 @@ async function startDaemons(machine: Machine): Promise<void> {
  * Changes a domain's definition, so that QEMU starts Xen, with the kernel and its initramfs as modules. It passes arguments to QEMU
  * directly, because libvirt has no options for this.
  */
-export function xenDefinition(xml: string): string {
+export function xenDefinition(xml: string, processors = 1): string {
   const text = (name: string): string => {
     const found = new RegExp(`<${name}>([^<]*)</${name}>`).exec(xml)?.[1];
     if (found === undefined) throw new Error(`The machine's definition has no ${name}.`);
@@ -85,6 +86,7 @@ export function xenDefinition(xml: string): string {
       .replace(/<kernel>.*<\/cmdline>\s*/s, '')
       .replace(/<memory [^<]*<\/memory>/, `<memory unit='MiB'>${memory}</memory>`)
       .replace(/<currentMemory [^<]*<\/currentMemory>/, `<currentMemory unit='MiB'>${memory}</currentMemory>`)
+      .replace(/<vcpu\b[^<]*<\/vcpu>/, `<vcpu>${processors}</vcpu>`)
       // With the features of the `maximum` processor, dom0's kernel crashes at once.
       .replace(
         /<cpu mode='maximum'.*?(\/>|<\/cpu>)/s,

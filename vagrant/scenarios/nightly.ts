@@ -35,7 +35,8 @@ export const nightly: Scenario = {
   async run(stage) {
     const { hosts, host, target, afterwards } = stage;
     const dom0 = host(2);
-    await becomeDom0(stage, dom0);
+    // The daemons of an emulated dom0 take over half of one processor, so it gets two.
+    await becomeDom0(stage, dom0, 2);
     afterwards(() => stopCluster(host(1)));
     // An emulated dom0 starts its dlm so late that a power switch would fence it.
     await stage.step('a cluster that fences by the storage', () => formCluster(hosts, 'storage', 30_000));

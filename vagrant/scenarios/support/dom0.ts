@@ -4,12 +4,12 @@ import { stopCluster } from './cluster.ts';
 import type { Host } from './host.ts';
 
 /** Restarts a host with Xen below it, until the scenario ends. */
-export async function becomeDom0({ step, afterwards }: Stage, dom0: Host): Promise<void> {
+export async function becomeDom0({ step, afterwards }: Stage, dom0: Host, processors = 1): Promise<void> {
   await step(`${dom0.name} starts with Xen`, async () => {
     const { machine } = dom0;
     await leaveCluster(dom0);
     await machine.powerCut();
-    const { undo } = await startWithXen(machine);
+    const { undo } = await startWithXen(machine, processors);
     afterwards(async () => {
       if (await machine.hasPower()) {
         await leaveCluster(dom0).catch(() => {});
@@ -18,7 +18,7 @@ export async function becomeDom0({ step, afterwards }: Stage, dom0: Host): Promi
       await undo();
       await machine.start();
     });
-    const version = await dom0.sh('xl info | grep -E "^(xen_version|total_memory|free_memory)"');
+    const version = await dom0.sh('xl info | grep -E "^(xen_version|nr_cpus|total_memory|free_memory)"');
     return version.trim().replaceAll(/\s*\n/g, ', ').replaceAll(/ +: /g, ' ');
   });
 }
