@@ -1,4 +1,4 @@
-/** A real QEMU, whose last caller has given up or died during a command. */
+/** Calls a real QEMU after an earlier caller has given up or died during a command. */
 import { once } from 'node:events';
 import { readdirSync, readlinkSync } from 'node:fs';
 import { open } from 'node:fs/promises';
