@@ -10,6 +10,8 @@ export const hostPaths = {
   initiatorName: process.env.GFS2_SR_INITIATOR_NAME_FILE ?? '/etc/iscsi/initiatorname.iscsi',
   /** The kernel's view of its devices. */
   sys: process.env.GFS2_SR_SYS_DIR ?? '/sys',
+  /** The database of udev, with a file for each device that it has examined. */
+  udev: process.env.GFS2_SR_UDEV_DIR ?? '/run/udev/data',
   /** The folder from which xcp-rrdd reads data sources for xapi. */
   metrics: process.env.GFS2_SR_METRICS_DIR ?? '/dev/shm/metrics',
   /** The folder where Prometheus finds the same metrics. Unlike `run`, all users can read it. */

@@ -8,16 +8,17 @@ import { log } from '../../src/posix/log.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
 import { isSystemdHost } from '../../src/systemd/booted.ts';
 import { unitStates } from '../../src/systemd/unit-states.ts';
+import { waitUntil } from '../../src/wait.ts';
 import { attempt, run } from './host-command.ts';
 import type { DiskPath } from './paths.ts';
-import { type MapAttributes, readHolders, readMap, readMaps } from './sysfs.ts';
+import { type MapAttributes, readDeviceNumber, readHolders, readMap, readMaps } from './sysfs.ts';
 
 /** multipathd reads additional settings from this folder. */
 const settingsFolder = '/etc/multipath/conf.d';
 /** The LUNs of which multipathd makes maps. */
 const knownLuns = '/etc/multipath/wwids';
-/** Milliseconds for multipathd to make a map with all paths. */
-const mapTimeout = 20_000;
+/** Milliseconds for udev to examine the first disk of a LUN, and then for multipathd to make a map with all paths. */
+const mapLimits = { udev: 120_000, multipathd: 20_000 };
 /** Milliseconds for another call to change multipathd's settings. */
 const settingsTimeout = 20_000;
 /** Milliseconds for one command about a map. */
@@ -160,30 +161,65 @@ function settingsFile(scsiId: string): string {
   return `${settingsFolder}/gfs2-iscsi-sr-${encodeURIComponent(scsiId)}.conf`;
 }
 
-/** Waits for a map with all paths. Adds those that multipathd does not add by itself. */
-async function waitForMap(scsiId: string, paths: readonly DiskPath[]): Promise<MapAttributes> {
+/**
+ * Waits for a map with all paths. Adds those that multipathd does not add by itself.
+ *
+ * @throws PluginError `MultipathFailed` if there is no map.
+ */
+export async function waitForMap(
+  scsiId: string,
+  paths: readonly Pick<DiskPath, 'device'>[],
+  limits = mapLimits,
+): Promise<MapAttributes> {
+  const disks = paths.map(({ device }) => device.slice('/dev/'.length));
+  const examined = await waitForUdev(scsiId, disks, limits.udev);
   const start = performance.now();
   let offered = 0;
   for (;;) {
     const map = mapOf(scsiId);
-    const left = paths
-      .map(({ device }) => device.slice('/dev/'.length))
-      .filter((disk) => mapOver(disk) === undefined);
+    const left = disks.filter((disk) => mapOver(disk) === undefined);
     if (map !== undefined && left.length === 0) return map;
     const now = performance.now();
-    if (now >= start + mapTimeout) {
-      if (map === undefined) throw noMap(scsiId, left[0] ?? '');
+    if (now >= start + limits.multipathd) {
+      if (map === undefined) throw examined === undefined ? lateUdev(scsiId, disks) : noMap(scsiId, examined);
       log('warning', `multipathd has left ${left.join(', ')} out of the map ${map.name}.`);
       return map;
     }
     if (now >= start + 1_000 + offered * 4_000) {
       offered += 1;
       // By default, multipathd accepts only LUNs that it has had before.
-      if (map === undefined) await attempt('multipath', ['-a', `/dev/${left[0]}`], { timeout });
+      if (map === undefined) await attempt('multipath', ['-a', `/dev/${examined ?? disks[0]}`], { timeout });
       for (const disk of left) await attempt('multipathd', ['add', 'path', disk], { timeout });
     }
     await sleep(200);
   }
+}
+
+/**
+ * multipathd gets the SCSI id of a disk from udev. A login brings all LUNs of a target, and sm's rules run
+ * programs for each of them. So udev can be far behind on a busy host.
+ *
+ * @returns a disk that udev has examined; undefined if there is none.
+ */
+async function waitForUdev(
+  scsiId: string,
+  disks: readonly string[],
+  limit: number,
+): Promise<string | undefined> {
+  const findExamined = (): string | undefined =>
+    disks.find((disk) => existsSync(`${hostPaths.udev}/b${readDeviceNumber(disk)}`));
+  await waitUntil(() => mapOf(scsiId) !== undefined || findExamined() !== undefined, {
+    timeout: limit,
+    every: 200,
+  });
+  return findExamined();
+}
+
+function lateUdev(scsiId: string, disks: readonly string[]): PluginError {
+  return new PluginError(
+    'MultipathFailed',
+    `multipathd makes no map of the LUN ${scsiId}, because udev has not examined its disks (${disks.join(', ')}). Run "udevadm settle", and repeat the call. If that fails, check "systemctl status systemd-udevd".`,
+  );
 }
 
 function noMap(scsiId: string, disk: string): PluginError {

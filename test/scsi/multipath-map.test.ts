@@ -1,0 +1,70 @@
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { afterAll, describe, expect, it } from 'vitest';
+import { FakeSys } from '../iscsi/fake-sys.ts';
+
+const sys = new FakeSys([]);
+const [udev, programs] = [join(sys.folder, 'udev'), join(sys.folder, 'bin')];
+for (const folder of [udev, programs]) mkdirSync(folder);
+// These fakes do nothing: each test makes its map.
+for (const name of ['multipath', 'multipathd'])
+  writeFileSync(join(programs, name), '#!/bin/sh\n', { mode: 0o755 });
+process.env.PATH = `${programs}:${process.env.PATH}`;
+process.env.GFS2_SR_SYS_DIR = sys.folder;
+process.env.GFS2_SR_UDEV_DIR = udev;
+const { waitForMap } = await import('../../scsi/disks/multipath.ts');
+afterAll(() => sys[Symbol.dispose]());
+
+/** Longer than a test may take. */
+const hour = 3_600_000;
+let luns = 0;
+
+/** A new LUN with two paths that udev has not examined. */
+function addLun() {
+  const lun = ++luns;
+  const naa = `60014054ec6ff55d62f5073eff873a8${lun}`;
+  const disks = ['a', 'b'].map((letter) => `sd${letter}${String.fromCharCode(96 + lun)}`);
+  for (const [path, name] of disks.entries())
+    sys.addDisk(`${path}:0:0:${lun}`, { name, naa, number: `${65 + path}:${lun * 16}` });
+  return {
+    id: `3${naa}`,
+    disks,
+    paths: disks.map((name) => ({ device: `/dev/${name}` })),
+    examine: (path: number) => writeFileSync(join(udev, `b${65 + path}:${lun * 16}`), ''),
+    addMap: () => sys.addMap(`dm-${lun}`, `3${naa}`, `mpath-3${naa}`, disks),
+  };
+}
+
+describe('the multipath map of a LUN', () => {
+  it('is found, although udev takes longer than multipathd may', async () => {
+    const lun = addLun();
+    const late = sleep(300).then(() => {
+      lun.examine(0);
+      lun.addMap();
+    });
+    const [map] = await Promise.all([waitForMap(lun.id, lun.paths, { udev: hour, multipathd: 0 }), late]);
+    expect(map.name).toBe(lun.id);
+  });
+
+  it('needs no udev if it exists', async () => {
+    const lun = addLun();
+    lun.addMap();
+    expect((await waitForMap(lun.id, lun.paths, { udev: hour, multipathd: hour })).name).toBe(lun.id);
+  });
+
+  it('is missing because of udev, if that examines no disk', async () => {
+    const lun = addLun();
+    await expect(waitForMap(lun.id, lun.paths, { udev: 0, multipathd: 0 })).rejects.toThrow(
+      `udev has not examined its disks (${lun.disks.join(', ')})`,
+    );
+  });
+
+  it('is missing because of multipathd, if udev has examined one of the disks', async () => {
+    const lun = addLun();
+    lun.examine(1);
+    await expect(waitForMap(lun.id, lun.paths, { udev: hour, multipathd: 0 })).rejects.toThrow(
+      `"multipath -v3 /dev/${lun.disks[1]}"`,
+    );
+  });
+});
