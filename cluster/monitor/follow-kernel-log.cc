@@ -9,13 +9,14 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/dm-ioctl.h>
-#include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
+
+#include "../../src/posix/real-time.h"
 
 namespace {
 
@@ -114,9 +115,7 @@ int main(int count, char** arguments) {
   }
   const long long newest = atoll(arguments[1]);
   // It must come before gfs2 on a busy host. It does next to nothing.
-  sched_param priority = {};
-  priority.sched_priority = 1;
-  sched_setscheduler(0, SCHED_RR, &priority);
+  EnterRealTime(getpid());
   const int log = open("/dev/kmsg", O_RDONLY | O_CLOEXEC);
   char record[kLongestRecord + 1];
   for (;;) {

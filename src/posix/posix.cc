@@ -40,6 +40,7 @@
 
 #include "deadline.h"
 #include "log.h"
+#include "real-time.h"
 #include "sockets.h"
 #include "standby.h"
 
@@ -189,9 +190,9 @@ napi_value SetRealTime(napi_env env, napi_callback_info info) {
       napi_get_value_bool(env, argv[1], &is_on) != napi_ok) {
     return TypeError(env, "setRealTime(thread, isOn) takes an integer and a boolean");
   }
-  sched_param lowest{};
-  lowest.sched_priority = is_on ? 1 : 0;
-  return Integer(env, sched_setscheduler(thread, is_on ? SCHED_RR : SCHED_OTHER, &lowest) == 0 ? 0 : errno);
+  if (is_on) return Integer(env, EnterRealTime(thread));
+  const sched_param none{};
+  return Integer(env, sched_setscheduler(thread, SCHED_OTHER, &none) == 0 ? 0 : errno);
 }
 
 napi_value Remount(napi_env env, napi_callback_info info) {
