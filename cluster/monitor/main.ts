@@ -59,7 +59,11 @@ async function main(): Promise<void> {
       ),
   });
   const ending = new AbortController();
-  for (const signal of ['SIGTERM', 'SIGINT'] as const) process.on(signal, () => ending.abort());
+  // A busy systemd answers late. Heartbeats continue meanwhile, because the next monitor inherits the time without them.
+  const isLeaving = stopRequest()
+    .then(() => (ha.replica.state !== undefined || monitor.luns.list.length > 0) && isShuttingDown())
+    .catch(() => false)
+    .finally(() => ending.abort());
   const server = await serveRequests(async (request) => {
     if (request.call === 'resume') arraySpace.resume(request.device);
     if (request.call === 'ha') return ha.summary ?? null;
@@ -95,9 +99,7 @@ async function main(): Promise<void> {
     watchdog.update(ha.lease.state, luns.length > 0);
     await rest(beat, ending.signal);
   }
-  const isInUse = ha.replica.state !== undefined || monitor.luns.list.length > 0;
-  if (isInUse && (await isShuttingDown().catch(() => false)))
-    await leaveAtShutdown(monitor.luns, ha, removeSuspendable);
+  if (await isLeaving) await leaveAtShutdown(monitor.luns, ha, removeSuspendable);
   // With a lease, the watchdog resets this host unless a new monitor starts.
   watchdog.update(ha.lease.state, false);
   scripts.close();
@@ -105,6 +107,12 @@ async function main(): Promise<void> {
   await Promise.race([Promise.all([...following, invitations.close()]), sleep(beat)]);
   // This comes last, because the steps above can still decide to hold it.
   kernelHost.holdDlm(false);
+}
+
+function stopRequest(): Promise<unknown> {
+  return new Promise((resolve) => {
+    for (const signal of ['SIGTERM', 'SIGINT'] as const) process.on(signal, resolve);
+  });
 }
 
 async function answer(

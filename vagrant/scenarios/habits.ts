@@ -5,6 +5,7 @@ import type { Scenario } from './scenario.ts';
 import { completeCluster, formCluster, startCluster, stopCluster } from './support/cluster.ts';
 import { eventually } from './support/eventually.ts';
 import { becomesHealthy } from './support/health.ts';
+import { countHeartbeatsInRestart } from './support/slow-restart.ts';
 import { attachSr, detachSr } from './support/sr.ts';
 import { temporarySr } from './support/temporary-sr.ts';
 
@@ -19,7 +20,7 @@ export const habits: Scenario = {
   letter: 'y',
   title: 'udev is busy, a clock steps, a watchdog is short, the array is away, and a host detaches',
   proves:
-    'a host starts its cluster without udev, attaches an SR after its clock was set, and survives a stall of its monitor and a long outage of the array; the array keeps registrations through a power loss after another host has detached',
+    'a host starts its cluster without udev, attaches an SR after its clock was set, and survives a stall and a slow restart of its monitor, and a long outage of the array; the array keeps registrations through a power loss after another host has detached',
   hosts: 2,
   async run(stage) {
     const { hosts, host, step, afterwards, vagrant } = stage;
@@ -63,6 +64,15 @@ export const habits: Scenario = {
       await stays.sh('systemctl kill -s STOP gfs2-sr-pool; sleep 15; systemctl kill -s CONT gfs2-sr-pool');
       assert.equal(await stays.bootId(), boot, `${stays.name} was reset, and was well`);
       return `not reset; its watchdog has ${(await stays.sh('cat /sys/class/watchdog/watchdog0/timeout')).trim()} s`;
+    });
+
+    await step(`the monitor of ${stays.name} restarts while systemd does not answer it`, async () => {
+      const boot = await stays.bootId();
+      const beating = await countHeartbeatsInRestart(stays, sr);
+      assert.equal(beating, hosts.length, 'a host wrote no heartbeat while its monitor waited for systemd');
+      await becomesHealthy(stays, sr);
+      assert.equal(await stays.bootId(), boot, `${stays.name} was reset, and was well`);
+      return 'its heartbeats continue meanwhile, and it is not reset';
     });
 
     await step(`the array is away for ${outage} s, and ${leaves.name} connects ${delay} s late`, async () => {
