@@ -2,7 +2,7 @@
  * A host that is to join clusters and leave them, with the real corosync and the real invitations; it has its files in /run, and no
  * LUNs. Each line of its input is a command; each is answered by a line of JSON.
  */
-import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import { askCorosync } from '../../cluster/corosync.ts';
 import { configuredHosts } from '../../cluster/corosync-conf.ts';
@@ -24,6 +24,7 @@ import { Monitor } from '../../cluster/monitor/monitor.ts';
 import { reloadCorosync } from '../../cluster/set-up.ts';
 import { unblockCluster } from '../../cluster/unblock.ts';
 import { timesOf } from '../../cluster/witness/times.ts';
+import { writeFileAtomically } from '../../src/atomic-file.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
 import { corosyncConf, formTestConf } from './corosync-network.ts';
 
@@ -40,8 +41,9 @@ async function askCluster(): Promise<ClusterFacts> {
 }
 
 async function adopt(record: MembersRecord): Promise<void> {
-  writeFileSync(corosyncConf, formTestConf(record));
-  writeFileSync(recordFile, formRecord(record));
+  // As the product does: another host may make corosync read it now, and an empty file costs the quorum for good.
+  writeFileAtomically(corosyncConf, formTestConf(record));
+  writeFileAtomically(recordFile, formRecord(record));
 }
 
 const monitor = new Monitor({

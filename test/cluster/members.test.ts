@@ -2,7 +2,7 @@
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { afterEach, expect, it } from 'vitest';
+import { afterEach, expect, it, onTestFailed } from 'vitest';
 import type { RunningCluster } from '../../cluster/members/members.ts';
 import type { MembersRecord } from '../../cluster/members/record.ts';
 import { long } from '../support/long.ts';
@@ -27,6 +27,8 @@ class Host {
   readonly number: number;
   readonly #process: HostProcess;
   readonly #answers: AsyncIterator<string>;
+  /** The last command and its answer. */
+  #last = 'no command';
 
   constructor(network: CorosyncNetwork, number: number) {
     this.#network = network;
@@ -34,13 +36,17 @@ class Host {
     const program = join(import.meta.dirname, 'member-host.ts');
     this.#process = network.spawn(number, process.execPath, [program]);
     this.#answers = createInterface({ input: this.#process.stdout })[Symbol.asyncIterator]();
+    // A timeout does not say what the test has waited for.
+    onTestFailed(() => console.error(`host${number}: ${this.#last}`));
   }
 
   /** What a command answers; fails as that does. */
   async run<Value>(command: string, ...args: readonly string[]): Promise<Value> {
+    this.#last = `${command} has no answer`;
     this.#process.stdin.write(`${[command, ...args].join(' ')}\n`);
     const { value, done } = await this.#answers.next();
     if (done === true) throw new Error('the host has ended');
+    this.#last = `${command} answered ${value}`;
     const answer = JSON.parse(value) as { readonly value: Value; readonly error?: string };
     if (answer.error !== undefined) throw new Error(answer.error);
     return answer.value;
