@@ -22,7 +22,7 @@ const timeout = 20_000;
 /** The same for a suspension, which waits for requests in flight. If it was killed, new requests would pass. */
 const suspendTimeout = 3_600_000;
 /** Milliseconds for which a busy udev may take to make a link in /dev/mapper, and between two checks. */
-const linkTimeout = 10_000;
+const linkTimeout = 120_000;
 const linkPause = 50;
 
 /**
@@ -41,22 +41,24 @@ export async function createSuspendable(scsiId: string, below: string): Promise<
     if (findDevice(scsiId) !== undefined) return path;
     throw error;
   }
-  await awaitLink(below);
-  await dmsetup(
-    'create',
-    name,
-    '--uuid',
-    privateUuid(name),
-    '--table',
-    tableOn(basename(realpathSync(below))),
-  );
-  await awaitLink(path);
+  const table = tableOn(basename(realpathSync(below)));
+  await run('dmsetup', ['create', name, '--uuid', privateUuid(name), '--table', table], {
+    timeout: linkTimeout,
+  });
+  // On a busy host, the link can come after dmsetup has ended.
+  await waitUntil(() => existsSync(path), { timeout: linkTimeout, every: linkPause });
   return path;
 }
 
 /** Removes the device after the unmount. Does nothing if there is none. */
 export async function removeSuspendable(scsiId: string): Promise<void> {
-  if (findDevice(scsiId) !== undefined) await dmsetup('remove', '--retry', nameOf(scsiId));
+  if (findDevice(scsiId) === undefined) return;
+  try {
+    await dmsetup('remove', '--retry', nameOf(scsiId));
+  } catch (error) {
+    // If the device is gone, dmsetup has only waited for a busy udev.
+    if (findDevice(scsiId) !== undefined) throw error;
+  }
 }
 
 /** Makes all requests to a LUN wait. */
@@ -131,11 +133,6 @@ export function nameOf(scsiId: string): string {
 
 function tableOn(device: string): string {
   return `0 ${readText(`/sys/class/block/${device}/size`)} linear /dev/${device} 0`;
-}
-
-/** Waits for a link of udev. On a busy host it can come after dmsetup or multipath has ended. */
-async function awaitLink(path: string): Promise<void> {
-  await waitUntil(() => existsSync(path), { timeout: linkTimeout, every: linkPause });
 }
 
 async function dmsetup(...words: readonly string[]): Promise<void> {

@@ -28,7 +28,7 @@ const timeout = 15_000;
  * The multipath map of a LUN. Waits until it has all paths. I/O to the map waits while no path works.
  *
  * @param paths at least one.
- * @returns such as `/dev/mapper/36001405…`; undefined if there is neither multipathd nor a map.
+ * @returns such as `/dev/dm-3`; undefined if there is neither multipathd nor a map.
  * @throws PluginError `MultipathFailed` if multipathd makes no map, or a map that fails I/O without a path.
  */
 export async function multipathDevice(
@@ -39,13 +39,18 @@ export async function multipathDevice(
     await configureQueueing(scsiId);
     const map = await waitForMap(scsiId, paths);
     await ensureQueueing(map);
-    return `/dev/mapper/${map.name}`;
+    return mapNode(map);
   }
   // A stopped multipathd may have left a map. Then the paths can be used only through it.
   const map = mapOf(scsiId);
   if (map === undefined) return undefined;
   await ensureQueueing(map);
-  return `/dev/mapper/${map.name}`;
+  return mapNode(map);
+}
+
+/** The kernel's own node of a map. A busy udev makes the link in /dev/mapper much later, and removes that of an earlier map as late. */
+export function mapNode({ device }: MapAttributes): string {
+  return `/dev/${device}`;
 }
 
 /** The map of a LUN; undefined if there is none. */

@@ -10,10 +10,13 @@ for (const folder of [udev, programs]) mkdirSync(folder);
 // These fakes do nothing: each test makes its map.
 for (const name of ['multipath', 'multipathd'])
   writeFileSync(join(programs, name), '#!/bin/sh\n', { mode: 0o755 });
+writeFileSync(join(programs, 'dmsetup'), '#!/bin/sh\necho 0 8 multipath 1 queue_if_no_path\n', {
+  mode: 0o755,
+});
 process.env.PATH = `${programs}:${process.env.PATH}`;
 process.env.GFS2_SR_SYS_DIR = sys.folder;
 process.env.GFS2_SR_UDEV_DIR = udev;
-const { waitForMap } = await import('../../scsi/disks/multipath.ts');
+const { multipathDevice, waitForMap } = await import('../../scsi/disks/multipath.ts');
 afterAll(() => sys[Symbol.dispose]());
 
 /** Longer than a test may take. */
@@ -51,6 +54,12 @@ describe('the multipath map of a LUN', () => {
     const lun = addLun();
     lun.addMap();
     expect((await waitForMap(lun.id, lun.paths, { udev: hour, multipathd: hour })).name).toBe(lun.id);
+  });
+
+  it("is used by the kernel's node, because udev's link can be late", async () => {
+    const lun = addLun();
+    lun.addMap();
+    expect(await multipathDevice(lun.id, [])).toBe(`/dev/dm-${luns}`);
   });
 
   it('is missing because of udev, if that examines no disk', async () => {

@@ -2,7 +2,7 @@
 
 import { isHeld } from '../../../scsi/disks/device-io.ts';
 import { askId } from '../../../scsi/disks/identity.ts';
-import { mapOf } from '../../../scsi/disks/multipath.ts';
+import { mapNode, mapOf } from '../../../scsi/disks/multipath.ts';
 import { type Disk, readDiskState, readSize } from '../../../scsi/disks/sysfs.ts';
 import { type OpenDevices, usesOf } from '../../../scsi/disks/users.ts';
 import { findContent } from '../../probe/content.ts';
@@ -105,6 +105,6 @@ function describeUses({ identity, disks }: HostLun, open: OpenDevices): string |
 /** Some users, such as ZFS, appear neither as mounts nor as devices. */
 async function describeHolder({ identity }: HostLun, device: string): Promise<string | undefined> {
   const map = identity === undefined ? undefined : mapOf(identity.id);
-  const held = await isHeld(map === undefined ? device : `/dev/mapper/${map.name}`);
+  const held = await isHeld(map === undefined ? device : mapNode(map));
   return held ? 'this host uses it: its kernel has opened it for itself alone' : undefined;
 }

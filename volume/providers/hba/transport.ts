@@ -2,7 +2,7 @@
 
 import { basename } from 'node:path';
 import { readDevice, writeDevice } from '../../../scsi/disks/device-io.ts';
-import { mapOf, multipathDevice, restoreQueueing } from '../../../scsi/disks/multipath.ts';
+import { mapNode, mapOf, multipathDevice, restoreQueueing } from '../../../scsi/disks/multipath.ts';
 import { type DiskPath, isRunning, listDiskPaths } from '../../../scsi/disks/paths.ts';
 import { describePaths } from '../../../scsi/disks/paths-health.ts';
 import { rescanLun, rescanPath } from '../../../scsi/disks/rescan.ts';
@@ -29,7 +29,7 @@ export const hbaTransport: Transport = {
   hostName: () => hostUuid() ?? '',
   async findDevice(scsiId) {
     const map = mapOf(scsiId);
-    return map === undefined ? (await tryPaths(scsiId)).paths[0]?.device : `/dev/mapper/${map.name}`;
+    return map === undefined ? (await tryPaths(scsiId)).paths[0]?.device : mapNode(map);
   },
   release: ({ scsiId }) => release(scsiId),
   async pathsHealth({ scsiId, paths: noted = 0 }, mounted) {
