@@ -1,5 +1,6 @@
 /** The multipath maps of the device mapper, managed by multipathd if it runs. */
 import { existsSync, mkdirSync, readFileSync, rmSync } from 'node:fs';
+import { dirname } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { writeFileAtomically } from '../../src/atomic-file.ts';
 import { hostPaths } from '../../src/host-paths.ts';
@@ -8,7 +9,6 @@ import { log } from '../../src/posix/log.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
 import { isSystemdHost } from '../../src/systemd/booted.ts';
 import { unitStates } from '../../src/systemd/unit-states.ts';
-import { waitUntil } from '../../src/wait.ts';
 import { attempt, run } from './host-command.ts';
 import type { DiskPath } from './paths.ts';
 import { type MapAttributes, readDeviceNumber, readHolders, readMap, readMaps } from './sysfs.ts';
@@ -17,7 +17,7 @@ import { type MapAttributes, readDeviceNumber, readHolders, readMap, readMaps } 
 const settingsFolder = '/etc/multipath/conf.d';
 /** The LUNs of which multipathd makes maps. */
 const knownLuns = '/etc/multipath/wwids';
-/** Milliseconds for udev to examine the first disk of a LUN, and then for multipathd to make a map with all paths. */
+/** Milliseconds for udev to handle the events of a LUN's disks, and then for multipathd to make a map with all paths. */
 const mapLimits = { udev: 120_000, multipathd: 20_000 };
 /** Milliseconds for another call to change multipathd's settings. */
 const settingsTimeout = 20_000;
@@ -169,6 +169,9 @@ function settingsFile(scsiId: string): string {
 /**
  * Waits for a map with all paths. Adds those that multipathd does not add by itself.
  *
+ * multipathd gets the SCSI id of a disk from udev. A login brings all LUNs of a target, and sm's rules run
+ * programs for each of them. So udev can be far behind on a busy host, and multipathd's time begins later.
+ *
  * @throws PluginError `MultipathFailed` if there is no map.
  */
 export async function waitForMap(
@@ -177,21 +180,26 @@ export async function waitForMap(
   limits = mapLimits,
 ): Promise<MapAttributes> {
   const disks = paths.map(({ device }) => device.slice('/dev/'.length));
-  const examined = await waitForUdev(scsiId, disks, limits.udev);
-  const start = performance.now();
-  let offered = 0;
+  const udevEnd = performance.now() + limits.udev;
+  let multipathdEnd: number | undefined;
+  let offerAt = performance.now() + 1_000;
   for (;;) {
     const map = mapOf(scsiId);
     const left = disks.filter((disk) => mapOver(disk) === undefined);
     if (map !== undefined && left.length === 0) return map;
     const now = performance.now();
-    if (now >= start + limits.multipathd) {
-      if (map === undefined) throw examined === undefined ? lateUdev(scsiId, disks) : noMap(scsiId, examined);
+    const examined = disks.find(hasUdevRecord);
+    const isUdevLate = map === undefined && (examined === undefined || hasUdevQueue());
+    if (isUdevLate && now < udevEnd) multipathdEnd = undefined;
+    else multipathdEnd ??= now + limits.multipathd;
+    if (multipathdEnd !== undefined && now >= multipathdEnd) {
+      if (map === undefined)
+        throw examined === undefined || isUdevLate ? lateUdev(scsiId, disks) : noMap(scsiId, examined);
       log('warning', `multipathd has left ${left.join(', ')} out of the map ${map.name}.`);
       return map;
     }
-    if (now >= start + 1_000 + offered * 4_000) {
-      offered += 1;
+    if (now >= offerAt && (map !== undefined || examined !== undefined || now >= udevEnd)) {
+      offerAt = now + 4_000;
       // By default, multipathd accepts only LUNs that it has had before.
       if (map === undefined) await attempt('multipath', ['-a', `/dev/${examined ?? disks[0]}`], { timeout });
       for (const disk of left) await attempt('multipathd', ['add', 'path', disk], { timeout });
@@ -200,24 +208,14 @@ export async function waitForMap(
   }
 }
 
-/**
- * multipathd gets the SCSI id of a disk from udev. A login brings all LUNs of a target, and sm's rules run
- * programs for each of them. So udev can be far behind on a busy host.
- *
- * @returns a disk that udev has examined; undefined if there is none.
- */
-async function waitForUdev(
-  scsiId: string,
-  disks: readonly string[],
-  limit: number,
-): Promise<string | undefined> {
-  const findExamined = (): string | undefined =>
-    disks.find((disk) => existsSync(`${hostPaths.udev}/b${readDeviceNumber(disk)}`));
-  await waitUntil(() => mapOf(scsiId) !== undefined || findExamined() !== undefined, {
-    timeout: limit,
-    every: 200,
-  });
-  return findExamined();
+/** The record may be that of an earlier disk with the same number, until udev has handled its removal. */
+function hasUdevRecord(disk: string): boolean {
+  return existsSync(`${hostPaths.udev}/b${readDeviceNumber(disk)}`);
+}
+
+/** udev keeps this file beside its database while it has events to handle. */
+function hasUdevQueue(): boolean {
+  return existsSync(`${dirname(hostPaths.udev)}/queue`);
 }
 
 function lateUdev(scsiId: string, disks: readonly string[]): PluginError {

@@ -1,7 +1,7 @@
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { afterAll, describe, expect, it } from 'vitest';
+import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
 import { FakeSys } from '../iscsi/fake-sys.ts';
 
 const sys = new FakeSys([]);
@@ -39,6 +39,13 @@ function addLun() {
   };
 }
 
+/** udev has events to handle, until the test ends. */
+function fillQueue(): void {
+  const queue = join(sys.folder, 'queue');
+  writeFileSync(queue, '');
+  onTestFinished(() => rmSync(queue));
+}
+
 describe('the multipath map of a LUN', () => {
   it('is found, although udev takes longer than multipathd may', async () => {
     const lun = addLun();
@@ -48,6 +55,22 @@ describe('the multipath map of a LUN', () => {
     });
     const [map] = await Promise.all([waitForMap(lun.id, lun.paths, { udev: hour, multipathd: 0 }), late]);
     expect(map.name).toBe(lun.id);
+  });
+
+  it('is found, although a busy udev still has the record of an earlier disk', async () => {
+    const lun = addLun();
+    lun.examine(0);
+    fillQueue();
+    const late = sleep(300).then(lun.addMap);
+    const [map] = await Promise.all([waitForMap(lun.id, lun.paths, { udev: hour, multipathd: 0 }), late]);
+    expect(map.name).toBe(lun.id);
+  });
+
+  it('is missing because of udev, if that stays busy', async () => {
+    const lun = addLun();
+    lun.examine(0);
+    fillQueue();
+    await expect(waitForMap(lun.id, lun.paths, { udev: 0, multipathd: 0 })).rejects.toThrow('udevadm settle');
   });
 
   it('needs no udev if it exists', async () => {
