@@ -5,12 +5,15 @@
 import { hostPaths } from '../../src/host-paths.ts';
 import { readText } from '../../src/proc.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
+import { type Waiting, waitUntil } from '../../src/wait.ts';
 import { attempt, writeToKernel } from './host-command.ts';
 import { mapOver } from './multipath.ts';
 import { readInstance, unitFile } from './sysfs.ts';
 
 /** Milliseconds for one rescan, and for one command of multipathd. */
 const timeout = 15_000;
+/** multipathd refuses to reload a new map until udev has examined it, or for 30 s (`missing_uev_wait_timeout`). */
+const reloading: Waiting = { timeout: 60_000, atFirst: 100, every: 2_000 };
 
 const modeOf = (device: string): string | undefined =>
   readText(`${hostPaths.sys}/block/${device}/queue/write_cache`);
@@ -23,13 +26,17 @@ const dropsFlushes = (device: string): boolean => modeOf(device) === 'write thro
  * @param disks such as `sdb`.
  * @throws CommandError; PluginError `MultipathFailed` if the map still drops flushes.
  */
-export async function learnWriteCache(disks: readonly string[]): Promise<void> {
+export async function learnWriteCache(disks: readonly string[], waiting = reloading): Promise<void> {
   await Promise.all(disks.filter(dropsFlushes).map(rescan));
   const [map] = disks.filter(getsFlushes).flatMap((disk) => mapOver(disk) ?? []);
   if (map === undefined || !dropsFlushes(map.device)) return;
+  let output = '';
   // A map takes the properties of its paths only with a new table.
-  const { output } = await attempt('multipathd', ['reload', 'map', map.name], { timeout });
-  if (!dropsFlushes(map.device)) return;
+  const reload = async (): Promise<boolean> => {
+    ({ output } = await attempt('multipathd', ['reload', 'map', map.name], { timeout }));
+    return !dropsFlushes(map.device);
+  };
+  if (await waitUntil(reload, waiting)) return;
   throw new PluginError(
     'MultipathFailed',
     `The multipath map ${map.name} drops flushes, although its LUN has a write cache (${output || 'no answer'}). Start multipathd, run "multipath -r", and attach again.`,

@@ -11,9 +11,11 @@ for (const [index, name] of disks.entries()) sys.addDisk(`${index}:0:0:1`, { nam
 sys.addMap('dm-3', 'sr', `mpath-3${naa}`, disks);
 const modeFile = (device: string): string => join(sys.folder, 'block', device, 'queue/write_cache');
 const [ofArray, isDown] = [join(sys.folder, 'array'), join(sys.folder, 'down')];
+/** multipathd refuses one reload, as it does while udev is late. */
+const isNew = join(sys.folder, 'new');
 const fakes = {
   tee: `cp "${ofArray}" "\${1%/device/rescan}/queue/write_cache"`,
-  multipathd: `[ ! -e "${isDown}" ] && [ "$*" = 'reload map sr' ] && cp "${modeFile('sdb')}" "${modeFile('dm-3')}"`,
+  multipathd: `! rm "${isNew}" 2>/dev/null && [ ! -e "${isDown}" ] && [ "$*" = 'reload map sr' ] && cp "${modeFile('sdb')}" "${modeFile('dm-3')}"`,
 };
 mkdirSync(join(sys.folder, 'bin'));
 for (const [name, script] of Object.entries(fakes))
@@ -43,12 +45,18 @@ it('the paths and the map learn of the cache before a mount', async () => {
   expect(cached()).toEqual(devices);
 });
 
+it('a map learns of it, although multipathd refuses at first', async () => {
+  writeFileSync(isNew, '');
+  await learnWriteCache(disks);
+  expect(cached()).toEqual(devices);
+});
+
 it('a map that keeps dropping flushes is refused, unless its LUN has no cache', async () => {
   writeFileSync(isDown, '');
   writeFileSync(ofArray, 'write through\n');
   await learnWriteCache(disks);
   writeFileSync(ofArray, 'write back\n');
-  await expect(learnWriteCache(disks)).rejects.toThrow(/map sr drops flushes/);
+  await expect(learnWriteCache(disks, { timeout: 0, every: 0 })).rejects.toThrow(/map sr drops flushes/);
 });
 
 it('a late path learns of it when it is registered', async () => {
