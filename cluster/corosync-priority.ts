@@ -1,4 +1,5 @@
 /** Sets corosync's priorities while it runs. Its unit or corosync.conf would change them only at the next boot of each host. */
+import { writeFileSync } from 'node:fs';
 import { constants, setPriority } from 'node:os';
 import { getSystemErrorMessage } from 'node:util';
 import { posix } from '../src/posix/index.ts';
@@ -19,6 +20,22 @@ export function setCorosyncPriorities(pidFile = '/run/corosync.pid'): void {
   const error = errors.find((errno) => errno !== 0 && errno !== constants.errno.ESRCH);
   if (error !== undefined)
     log('warning', `corosync keeps its real-time priority: ${getSystemErrorMessage(-error)}`);
+  raiseSession(pid);
+}
+
+/**
+ * corosync leaves its slice on XCP-ng. The kernel then gives each session an equal share of the processors, whatever the nice of
+ * its threads (autogroup, sched(7)).
+ */
+function raiseSession(pid: number): void {
+  try {
+    writeFileSync(`/proc/${pid}/autogroup`, String(nice), { flag: 'r+' });
+  } catch (error) {
+    const { code = '', message } = error as NodeJS.ErrnoException;
+    // The kernel has no autogroup, or corosync has ended.
+    if (!['ENOENT', 'ESRCH'].includes(code))
+      log('warning', `corosync gets no larger share of the processors: ${message}`);
+  }
 }
 
 /**

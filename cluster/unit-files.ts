@@ -50,11 +50,12 @@ const killOnlyWhenSure = `
 Environment=LD_PRELOAD=${library} GFS2_SR_PRELOAD=${library}
 `;
 
-/** Fence agents inherit the priority. All hosts wait for the locks of a lost host until its agent has ended. */
+/** Fence agents inherit the priority. All hosts wait for the locks of a lost host until its agent has ended. The slice is the monitor's. */
 const promptFence = `
 # A busy host must not delay a fence.
 [Service]
 Nice=-10
+Slice=control.slice
 `;
 
 /**
