@@ -1,10 +1,11 @@
 import { strict as assert } from 'node:assert';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { LunName } from '../lab/target.ts';
+import { type LunName, scsiId } from '../lab/target.ts';
 import type { Scenario } from './scenario.ts';
 import { completeCluster, formCluster, startCluster, stopCluster } from './support/cluster.ts';
 import { eventually } from './support/eventually.ts';
 import { becomesHealthy } from './support/health.ts';
+import { announcePath } from './support/new-path.ts';
 import { countHeartbeatsInRestart } from './support/slow-restart.ts';
 import { attachSr, detachSr } from './support/sr.ts';
 import { temporarySr } from './support/temporary-sr.ts';
@@ -20,7 +21,7 @@ export const habits: Scenario = {
   letter: 'y',
   title: 'udev is busy, a clock steps, a watchdog is short, the array is away, and a host detaches',
   proves:
-    'a host starts its cluster without udev, attaches an SR after its clock was set, and survives a stall and a slow restart of its monitor, and a long outage of the array; the array keeps registrations through a power loss after another host has detached',
+    'a host starts its cluster without udev, attaches an SR after its clock was set, hears of a new path from udev, and survives a stall and a slow restart of its monitor, and a long outage of the array; the array keeps registrations through a power loss after another host has detached',
   hosts: 2,
   async run(stage) {
     const { hosts, host, step, afterwards, vagrant } = stage;
@@ -56,6 +57,9 @@ export const habits: Scenario = {
     const sr = await temporarySr(stage, stays, lun, 'the SR of scenario y');
     await attachSr(hosts, sr);
 
+    await step(`udev on ${leaves.name} tells the monitor of a new path`, async () =>
+      announcePath(leaves, scsiId(await stage.target.lun(lun))),
+    );
     await step(`the monitor of ${stays.name} stalls for 15 s`, async () => {
       const boot = await stays.bootId();
       await eventually('a running watchdog', { within: 60 }, () =>

@@ -1,7 +1,6 @@
 import { strict as assert } from 'node:assert';
-import { type LunName, scsiId } from '../lab/target.ts';
+import type { LunName } from '../lab/target.ts';
 import type { Scenario } from './scenario.ts';
-import { announcePath } from './share/new-path.ts';
 import { probeFromOutside, probeUnderLoad } from './share/probes.ts';
 import { readDigest, type Written, writeData } from './support/data.ts';
 import { activate, attachSr, detachSr } from './support/sr.ts';
@@ -17,7 +16,7 @@ export const share: Scenario = {
   letter: 'b',
   title: 'one SR on all hosts',
   proves:
-    'an SR made on one host is attached on all at once; a volume made on one is there on the others; a disk runs on one host at a time, and after the hand-over another one reads the bytes that were written; udev can tell the monitor of a new path; SR.probe finds the SR in use, writes nothing, and ends no session of the kernel',
+    'an SR made on one host is attached on all at once; a volume made on one is there on the others; a disk runs on one host at a time, and after the hand-over another one reads the bytes that were written; SR.probe finds the SR in use, writes nothing, and ends no session of the kernel',
   hosts: 2,
   minutes: 30,
   async run(stage) {
@@ -90,10 +89,6 @@ export const share: Scenario = {
     }
 
     await step(`what ${writer.name} lent of its own userland`, async () => await checkUserland(writer));
-
-    await step(`udev on ${reader.name} tells the monitor of a new path`, async () =>
-      announcePath(reader, scsiId(await target.lun(lun))),
-    );
 
     const used = { lun, uuid: sr.uuid, name: srName };
     await step(`probes in a loop on ${writer.name}, with its own disk under I/O`, () =>

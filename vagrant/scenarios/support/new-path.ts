@@ -1,11 +1,11 @@
 /** udev starts our program for a new path, under the restrictions of its own unit. */
 import { strict as assert } from 'node:assert';
-import { eventually } from '../support/eventually.ts';
-import type { Host } from '../support/host.ts';
+import { eventually } from './eventually.ts';
+import type { Host } from './host.ts';
 
 const log = '/var/log/daemon.log';
 
-/** Has udev handle a path to the LUN of an attached SR as a new one. Fails unless the monitor has answered the program. */
+/** Has udev handle a path to a guarded LUN as a new one. Fails unless the monitor has answered the program. */
 export async function announcePath(host: Host, scsiId: string): Promise<string> {
   const [path] = await host.paths(scsiId);
   assert(path !== undefined, `${host.name} has no path to ${scsiId}`);
