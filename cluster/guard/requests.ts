@@ -1,6 +1,7 @@
 /** Requests of other processes on this host to the monitor, over its socket: a line of JSON each way. */
 import { connect, type Server } from 'node:net';
 import { text } from 'node:stream/consumers';
+import { sleepAwake } from '../../src/awake.ts';
 import { hostPaths } from '../../src/host-paths.ts';
 import { serveSocket } from '../../src/request-socket.ts';
 import { PluginError, receivedError } from '../../src/smapi/errors.ts';
@@ -89,7 +90,7 @@ export function serveRequests(
 /**
  * Asks the monitor of this host, and waits until it has done it.
  *
- * @param timeout milliseconds.
+ * @param timeout milliseconds in which this process could run. A busy host must not make the monitor seem silent.
  * @throws PluginError `MonitorNotRunning`, `DaemonSilent`, or what the monitor says.
  */
 export async function askMonitor<Call extends Request['call']>(
@@ -98,13 +99,15 @@ export async function askMonitor<Call extends Request['call']>(
 ): Promise<AnswerTo<Call>> {
   const socket = connect({ path: socketPath(), allowHalfOpen: true });
   let late: PluginError | undefined;
-  const timer = setTimeout(() => {
+  const giveUp = (): void => {
     late = new PluginError(
       'DaemonSilent',
       `gfs2-sr-pool.service has not answered within ${timeout / 1000} s; see ${logOf('gfs2-sr-pool')}.`,
     );
     socket.destroy();
-  }, timeout);
+  };
+  const ended = new AbortController();
+  sleepAwake(timeout, ended.signal).then(giveUp, () => {});
   try {
     socket.end(JSON.stringify(request));
     const answer = JSON.parse(await text(socket)) as Answer;
@@ -120,7 +123,7 @@ export async function askMonitor<Call extends Request['call']>(
       { cause: error },
     );
   } finally {
-    clearTimeout(timer);
+    ended.abort();
     socket.destroy();
   }
 }

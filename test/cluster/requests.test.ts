@@ -36,6 +36,13 @@ test('a monitor answers when it has done what it was asked for, however long tha
   expect(fenced).toMatchObject({ reason: { name: 'NotFenced', message: 'Node 2 may still write.' } });
 });
 
+test('a process that gets no processor time for longer than its timeout does not blame the monitor', async () => {
+  server = await serveRequests(async () => luns);
+  const answer = askMonitor({ call: 'list' }, 2_000);
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 2_100);
+  expect(await answer).toEqual(luns);
+});
+
 test('a monitor that does not run, or hangs, is named with what to do', async () => {
   await expect(askMonitor({ call: 'list' }, 30_000)).rejects.toThrow(/gfs2-sr cluster start/);
   server = await serveRequests(() => new Promise(() => {}));
