@@ -48,6 +48,18 @@ async function attempt(step: Step, work: () => Promise<unknown>): Promise<Result
   }
 }
 
+/** Says why no step can follow a failed one. That step may have left a host or its toolstack in the middle of a start. */
+async function obstacleAfter(failed: Step, awaitPool: () => Promise<void>): Promise<string | undefined> {
+  if (setUp.includes(failed)) return `needs ${failed.name}`;
+  try {
+    await awaitPool();
+    return undefined;
+  } catch (error) {
+    print(messageOf(error));
+    return `the pool has not recovered from ${failed.name}`;
+  }
+}
+
 async function runSteps(options: Options, interrupt: AbortController): Promise<readonly Result[]> {
   const steps = chooseSteps(options.steps);
   await using pool = await Pool.connect(options, interrupt.signal);
@@ -64,18 +76,18 @@ async function runSteps(options: Options, interrupt: AbortController): Promise<r
   const results: Result[] = [];
   // Only a run with KEEP leaves a gfs2 SR, and that run has made the set-up.
   const isSetUp = steps.length === 0 || (await pool.uuids('sr', { type: 'gfs2' })).length > 0;
+  let obstacle: string | undefined;
   for (const step of isSetUp ? steps : [...setUp, ...steps]) {
-    const broken = results.find((result) => result.outcome === 'FAILED' && setUp.includes(result.step));
     const lack = interrupt.signal.aborted
       ? 'interrupted'
-      : broken === undefined
-        ? step.lacks?.(options, pool.hosts.length)
-        : `needs ${broken.step.name}`;
-    results.push(
+      : (obstacle ?? step.lacks?.(options, pool.hosts.length));
+    const result: Result =
       lack === undefined
         ? await attempt(step, () => Promise.race([step.run(stage), interrupted]))
-        : { step, outcome: 'not run', remark: lack },
-    );
+        : { step, outcome: 'not run', remark: lack };
+    results.push(result);
+    if (result.outcome === 'FAILED' && !interrupt.signal.aborted)
+      obstacle = await obstacleAfter(step, () => Promise.race([pool.whole(), interrupted]));
   }
   return results;
 }
