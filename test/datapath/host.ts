@@ -15,7 +15,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeEach, expect } from 'vitest';
 import { posix } from '../../src/posix/index.ts';
-import { linkTarget, listProcesses, readText } from '../../src/proc.ts';
+import { linkTarget, listProcesses, processState, readText } from '../../src/proc.ts';
 import type { CallName, Operation, Parameters, Result } from '../../src/smapi/interface.ts';
 import { runInstalled } from '../support/calls.ts';
 import { entryFile } from '../support/installation.ts';
@@ -133,6 +133,13 @@ export function diskProcesses(folder: string): readonly number[] {
     .filter((name) => /^[0-9]+$/.test(name))
     .map(Number)
     .filter((pid) => commandLine(pid).includes(`path=${folder}/`));
+}
+
+/** Kills these processes, and waits until they have ended. A process keeps its files for a moment after the signal. */
+export async function killDiskProcesses(folder: string): Promise<void> {
+  const pids = diskProcesses(folder);
+  for (const pid of pids) process.kill(pid, 'SIGKILL');
+  while (pids.some((pid) => ![undefined, 'Z'].includes(processState(pid)))) await sleep(5);
 }
 
 function commandLine(pid: number): string {

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { startTgtd, type Tgtd } from '../../native/test/tgtd.ts';
 import { gfs2Sr } from '../support/command-line.ts';
-import { diskProcesses, Host, useFolder } from './host.ts';
+import { diskProcesses, Host, killDiskProcesses, useFolder } from './host.ts';
 
 const folder = useFolder();
 const target = 'iqn.2026-11.org.example:array';
@@ -85,7 +85,7 @@ it('a disk whose process was killed is named to whoever looks after the host', a
     (await gfs2Sr([], { GFS2_SR_RUN_DIR: host.run, GFS2_SR_STANDBY: 'no' })).stdout;
   await host.call('Datapath.activate', { uri, domain: '5' });
   expect(await seen()).not.toContain('has ended');
-  for (const pid of diskProcesses(folder.path)) process.kill(pid, 'SIGKILL');
+  await killDiskProcesses(folder.path);
   expect(await seen()).toContain(`The process of the running disk of ${uri} has ended`);
   await host.call('Datapath.deactivate', { uri, domain: '5' });
   expect(await seen()).not.toContain('has ended');

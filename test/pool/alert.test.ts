@@ -3,7 +3,7 @@ import { rmSync, statfsSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { makeExample, runCommand } from '../cli/example.ts';
-import { diskProcesses } from '../datapath/host.ts';
+import { killDiskProcesses } from '../datapath/host.ts';
 import { runCollector } from '../gc/collector.ts';
 import { fill } from '../support/disk.ts';
 import { imageOf, type VolumeHost } from '../support/volume-host.ts';
@@ -22,7 +22,7 @@ beforeEach(async () => {
   Object.assign(host.environment, { GFS2_SR_XAPI_SOCKET: socket, GFS2_SR_INVENTORY_FILE: inventory });
 });
 afterEach(async () => {
-  for (const pid of diskProcesses(host.folder)) process.kill(pid, 'SIGKILL');
+  await killDiskProcesses(host.folder);
   await pool[Symbol.asyncDispose]();
   host[Symbol.dispose]();
 });
@@ -34,7 +34,7 @@ async function alert(): Promise<void> {
 test('admins are told once of a disk that is lost, unless it was so for a moment only', async () => {
   await alert();
   expect(pool.changes).toEqual([]);
-  for (const pid of diskProcesses(host.folder)) process.kill(pid, 'SIGKILL');
+  await killDiskProcesses(host.folder);
   await alert();
   expect(pool.changes).toEqual([]);
   for (let look = 0; look < 3; look += 1) await alert();
