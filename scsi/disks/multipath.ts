@@ -9,6 +9,7 @@ import { log } from '../../src/posix/log.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
 import { isSystemdHost } from '../../src/systemd/booted.ts';
 import { unitStates } from '../../src/systemd/unit-states.ts';
+import { waitUntil } from '../../src/wait.ts';
 import { attempt, run } from './host-command.ts';
 import type { DiskPath } from './paths.ts';
 import { type MapAttributes, readDeviceNumber, readHolders, readMap, readMaps } from './sysfs.ts';
@@ -23,6 +24,8 @@ const mapLimits = { udev: 120_000, multipathd: 20_000 };
 const settingsTimeout = 20_000;
 /** Milliseconds for one command about a map. */
 const timeout = 15_000;
+/** The pauses grow, because each failed removal makes udev read the map again. */
+const removal = { timeout: 20_000, atFirst: 200, every: 3_000 };
 
 /**
  * The multipath map of a LUN. Waits until it has all paths. I/O to the map waits while no path works.
@@ -68,15 +71,19 @@ export function mapOver(disk: string): MapAttributes | undefined {
 /**
  * Removes an unused map. First makes its I/O fail, because it could wait forever for a path.
  *
+ * Tries repeatedly, because an open map cannot be removed. udev opens it after each write, such as the wipe of an SR.
+ *
  * @throws PluginError `MultipathFailed`.
  */
-export async function flushMap({ name, uuid }: MapAttributes): Promise<void> {
-  await attempt('dmsetup', ['message', name, '0', 'fail_if_no_path'], { timeout });
-  const isThere = (): boolean => readMaps().some((map) => map.uuid === uuid);
-  const { output } = await attempt('multipath', ['-f', name], { timeout });
-  // The map and its partitions may disappear a little later.
-  for (let tries = 0; isThere() && tries < 20; tries += 1) await sleep(100);
-  if (!isThere()) return;
+export async function flushMap({ name, uuid }: MapAttributes, waiting = removal): Promise<void> {
+  const isGone = (): boolean => !readMaps().some((map) => map.uuid === uuid);
+  let output = '';
+  const remove = async (): Promise<boolean> => {
+    await attempt('dmsetup', ['message', name, '0', 'fail_if_no_path'], { timeout });
+    ({ output } = await attempt('multipath', ['-f', name], { timeout }));
+    return isGone();
+  };
+  if (await waitUntil(async () => isGone() || (await remove()), waiting)) return;
   throw new PluginError(
     'MultipathFailed',
     `The multipath map ${name} cannot be removed (${output || 'multipath -f did nothing'}). Stop the program that uses it, and repeat the call.`,

@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { log } from '../../src/posix/log.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
+import { waitUntil } from '../../src/wait.ts';
 import { writeToKernel } from '../disks/host-command.ts';
 import { flushMap, forgetLun, mapOf, mapOver, removeQueueing } from '../disks/multipath.ts';
 import { unitFile } from '../disks/sysfs.ts';
@@ -21,6 +22,8 @@ import { readDisks } from './sysfs.ts';
 const pendingLoginTimeout = 30_000;
 /** Milliseconds for the kernel to delete a disk, including a flush of its cache. */
 const deletionTimeout = 10_000;
+/** Milliseconds for a program that scans all disks, such as sm's `lvs`, to close the LUN. */
+const scanTimeout = 5_000;
 /** Seconds for which sm lets I/O wait for a lost session, without multipath. */
 const smRecoveryTimeout = 144;
 
@@ -40,7 +43,7 @@ const smRecoveryTimeout = 144;
 export async function release(iqns: readonly string[], scsiId: string): Promise<void> {
   const paths = pathsOver(sessionsOf(iqns), scsiId);
   const map = mapOf(scsiId);
-  refuseInUse(scsiId, [
+  await refuseInUse(scsiId, [
     ...paths.map(({ device }) => nameOf(device)),
     ...(map === undefined ? [] : [map.device]),
   ]);
@@ -89,10 +92,14 @@ export async function logOut(made: readonly Session[], scsiId: string): Promise<
   );
 }
 
-function refuseInUse(scsiId: string, devices: readonly string[]): void {
-  const open = readOpenDevices();
-  const uses = [...new Set(devices.flatMap((device) => usesOf(device, open)))];
-  if (uses.length === 0) return;
+async function refuseInUse(scsiId: string, devices: readonly string[]): Promise<void> {
+  let uses: readonly string[] = [];
+  const isFree = (): boolean => {
+    const open = readOpenDevices();
+    uses = [...new Set(devices.flatMap((device) => usesOf(device, open)))];
+    return uses.length === 0;
+  };
+  if (await waitUntil(isFree, { timeout: scanTimeout, every: 500 })) return;
   const shown = uses.slice(0, 5).join(', ');
   throw new PluginError(
     'DeviceInUse',

@@ -1,7 +1,7 @@
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
+import { afterAll, assert, describe, expect, it, onTestFinished } from 'vitest';
 import { FakeSys } from '../iscsi/fake-sys.ts';
 
 const sys = new FakeSys([]);
@@ -16,7 +16,7 @@ writeFileSync(join(programs, 'dmsetup'), '#!/bin/sh\necho 0 8 multipath 1 queue_
 process.env.PATH = `${programs}:${process.env.PATH}`;
 process.env.GFS2_SR_SYS_DIR = sys.folder;
 process.env.GFS2_SR_UDEV_DIR = udev;
-const { multipathDevice, waitForMap } = await import('../../scsi/disks/multipath.ts');
+const { flushMap, mapOf, multipathDevice, waitForMap } = await import('../../scsi/disks/multipath.ts');
 afterAll(() => sys[Symbol.dispose]());
 
 /** Longer than a test may take. */
@@ -97,6 +97,40 @@ describe('the multipath map of a LUN', () => {
     lun.examine(1);
     await expect(waitForMap(lun.id, lun.paths, { udev: hour, multipathd: 0 })).rejects.toThrow(
       `"multipath -v3 /dev/${lun.disks[1]}"`,
+    );
+  });
+});
+
+describe('the removal of a multipath map', () => {
+  /** A map that the fake `multipath -f` refuses at its first calls, as the real one refuses an open map. */
+  function addOpenMap(refusals: number) {
+    const lun = addLun();
+    lun.addMap();
+    const map = mapOf(lun.id);
+    assert(map !== undefined);
+    const calls = join(sys.folder, `calls-${lun.id}`);
+    const fake = join(programs, 'multipath');
+    writeFileSync(
+      fake,
+      `#!/bin/sh
+      echo >>${calls}
+      [ $(wc -l <${calls}) -gt ${refusals} ] || { echo "$2: map in use" >&2; exit 1; }
+      rm -r ${sys.folder}/block/${map.device}`,
+    );
+    onTestFinished(() => writeFileSync(fake, '#!/bin/sh\n'));
+    return { id: lun.id, map };
+  }
+
+  it('succeeds, although udev has it open at first', async () => {
+    const { id, map } = addOpenMap(2);
+    await flushMap(map);
+    expect(mapOf(id)).toBeUndefined();
+  });
+
+  it("fails with multipath's reason if it stays open", async () => {
+    const { id, map } = addOpenMap(1_000_000);
+    await expect(flushMap(map, { timeout: 50, atFirst: 1, every: 1 })).rejects.toThrow(
+      `cannot be removed (${id}: map in use)`,
     );
   });
 });

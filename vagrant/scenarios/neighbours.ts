@@ -4,6 +4,7 @@ import { backUpBesideGuests } from './neighbours/backup.ts';
 import { joinThroughFirewall, lockThroughFirewall } from './neighbours/firewall.ts';
 import { hideDeviceOfSr, hideGuestDisks } from './neighbours/guest-disks.ts';
 import { quoteLog } from './neighbours/log.ts';
+import { detachBesideScans } from './neighbours/scans.ts';
 import { shareTarget } from './neighbours/shared-target.ts';
 import type { Scenario, Stage } from './scenario.ts';
 import { attachSr, type ImageFormat, type Sr } from './support/sr.ts';
@@ -14,7 +15,7 @@ export const neighbours: Scenario = {
   letter: 'z',
   title: 'the neighbours in dom0: xapi, LVM, udev, sm, the log and the firewall',
   proves:
-    'xapi finds NBD devices beside running disks; LVM and udev do not look into disks of guests; an SR of sm shares the target; a failure quotes the log; the cluster opens its ports',
+    'xapi finds NBD devices beside running disks; LVM and udev do not look into disks of guests; an SR of sm shares the target; a scan of the LUN fails no detach; a failure quotes the log; the cluster opens its ports',
   hosts: 2,
   async run(stage) {
     const first = stage.host(1);
@@ -34,8 +35,10 @@ export const neighbours: Scenario = {
     const qcow2 = await srInFolder(stage, 'qcow2');
     await part('xapi', () => backUpBesideGuests(stage, qcow2));
     await part('qcow2 disks', () => hideGuestDisks(stage, qcow2, 'qcow2'));
-    const raw = await temporarySr(stage, first, { target: 'pool', number: 1 }, 'the SR of scenario z');
+    const lun = { target: 'pool', number: 1 } as const;
+    const raw = await temporarySr(stage, first, lun, 'the SR of scenario z');
     await part('sm', () => shareTarget(stage, raw));
+    await part('scans', () => detachBesideScans(stage, raw, lun));
     await attachSr([first], raw);
     await part('raw disks', () => hideGuestDisks(stage, raw, 'raw'));
     await part("the SR's device", () => hideDeviceOfSr(stage, raw));
