@@ -70,7 +70,7 @@ export function waitSentence({ corosync, dlm, lockspace, inKernel }: LockspaceFa
     case undefined:
       return lockspace.stopped ? 'The locks of the SR stand still while its hosts change.' : undefined;
     case 'fencing':
-      return `The locks of the SR wait until ${names(toFence) || 'a lost host'} is fenced. Make sure that it is off. To learn why the fence agent fails, see ${logOf('dlm')}.`;
+      return `The locks of the SR wait until ${names(toFence) || 'a lost host'} is fenced. If that takes minutes, make sure that it is off, and see ${logOf('dlm')}.`;
     case 'quorum':
       return 'The locks of the SR wait for quorum: this host does not see enough of the others.';
     default:
