@@ -72,7 +72,8 @@ describe('a target that never answers', () => {
 
   test('the list of targets', async () => {
     await using fake = await FakeTarget.start((peer) => peer.login());
-    expect(await failure(discoverTargets(options(fake, 200)))).toMatchObject({
+    // The login has the same limit, and must succeed on a busy machine too.
+    expect(await failure(discoverTargets(options(fake, 2_000)))).toMatchObject({
       kind: 'timeout',
       step: 'discovery',
     });
