@@ -14,6 +14,7 @@ import { long } from '../support/long.ts';
 import { pendingTask } from '../support/tasks.ts';
 import { VolumeHost } from '../support/volume-host.ts';
 import { collectGarbage, gcStatus, runCollector, startCollector } from './collector.ts';
+import { completeStoppedMerges } from './stopped-merges.ts';
 
 const size = 64 << 20;
 
@@ -103,6 +104,7 @@ it('gives way to all who need the images, not to the first alone', long, async (
   const copies = await Promise.all([1, 2, 3].map(() => host.call('Volume.copy', { sr, key, dest_sr: sr })));
   await slow;
   for (const copy of copies) expect(read(copy).equals(content)).toBe(true);
+  await completeStoppedMerges(host);
   checkConsistent(host);
 });
 

@@ -9,6 +9,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import type { Volume } from '../../src/smapi/interface.ts';
 import { collectGarbage } from '../gc/collector.ts';
+import { completeStoppedMerges } from '../gc/stopped-merges.ts';
 import { checkConsistent } from '../support/consistency.ts';
 import { Guest, guestBlock } from '../support/guest.ts';
 import { Guests } from '../support/guests.ts';
@@ -170,6 +171,7 @@ async function snapshotAgainAndAgain(rounds: number): Promise<void> {
   const ended = once(other, 'exit');
   other.kill();
   await ended;
+  await completeStoppedMerges(host);
   checkConsistent(host);
 }
 
