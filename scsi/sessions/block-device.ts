@@ -1,7 +1,16 @@
+import { basename } from 'node:path';
 import { writeToKernel } from '../disks/host-command.ts';
 import { multipathDevice } from '../disks/multipath.ts';
+import { unitFile } from '../disks/sysfs.ts';
 import type { Path } from './model.ts';
 import { recoveryTimeoutFile } from './sysfs.ts';
+
+/**
+ * Seconds for a command on the only path. Linux does not repeat a command that is older than six timeouts, and an array
+ * answers the first command of a new session with a unit attention. So the default of 30 s ends an outage of 180 s with an
+ * I/O error. A longer timeout delays the abort of a command that the array has dropped on a live connection.
+ */
+const commandTimeout = 600;
 
 /**
  * The device to mount: the LUN's multipath map, or one path if there is no map. I/O waits while no path
@@ -16,6 +25,7 @@ export async function blockDevice(scsiId: string, paths: readonly Path[]): Promi
   const map = await multipathDevice(scsiId, paths);
   if (map !== undefined) return map;
   await Promise.all(paths.map(({ session }) => setRecoveryTimeout(session.id, 'off')));
+  await writeToKernel(unitFile(basename(first.device), 'timeout'), String(commandTimeout), 5_000);
   return first.device;
 }
 

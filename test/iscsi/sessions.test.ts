@@ -1,5 +1,9 @@
-import { afterAll, describe, expect, it } from 'vitest';
+import { readFileSync } from 'node:fs';
+import { afterAll, describe, expect, it, vi } from 'vitest';
 import { FakeSys } from './fake-sys.ts';
+
+// The test must not find a multipathd of the machine that runs it.
+vi.mock('../../src/systemd/booted.ts', () => ({ isSystemdHost: () => false }));
 
 const naa = '60014054ec6ff55d62f5073eff873a88';
 const other = '60014056c0f0682d2815b5352875f090';
@@ -30,7 +34,9 @@ const sys = new FakeSys([
   },
 ]);
 process.env.GFS2_SR_SYS_DIR = sys.folder;
-const { listPaths, listSessions, pathsHealth, waitForPaths } = await import('../../scsi/sessions/index.ts');
+const { blockDevice, listPaths, listSessions, pathsHealth, waitForPaths } = await import(
+  '../../scsi/sessions/index.ts'
+);
 afterAll(() => sys[Symbol.dispose]());
 
 describe('sessions of the kernel', () => {
@@ -84,5 +90,15 @@ describe('paths to a LUN', () => {
     await expect(waitForPaths(['iqn.2026-11.org.example:none'], `3${naa}`, 0)).rejects.toThrow(
       'There is no session with iqn.2026-11.org.example:none',
     );
+  });
+});
+
+describe('a LUN without multipathd', () => {
+  it('has a path whose commands Linux still repeats after an outage of an hour', async () => {
+    const device = await blockDevice(`3${other}`, listPaths(`3${other}`));
+    expect(device).toBe('/dev/sdb');
+    // Linux gives a command up after six timeouts.
+    const timeout = Number(readFileSync(`${sys.folder}/block/sdb/device/timeout`, 'utf8'));
+    expect(6 * timeout).toBeGreaterThanOrEqual(3600);
   });
 });
