@@ -7,6 +7,7 @@ import { closeSync, existsSync, ftruncateSync, openSync, readFileSync, writeFile
 import { join } from 'node:path';
 import type { Machine } from '../lib/index.ts';
 import { place } from './place.ts';
+import { addressOf } from './topology.ts';
 
 /** The prefix of all iSCSI names in the lab. */
 const naming = 'iqn.2026-11.lab.gfs2-iscsi-sr';
@@ -222,12 +223,13 @@ export class IscsiTarget {
   }
 
   /**
-   * Delays the writes that contain some bytes, by dropping their packets.
+   * Delays one host's writes that contain some bytes, by dropping their packets.
    *
    * @param hex the bytes.
    */
-  async holdWrites(hex: string): Promise<HeldWrites> {
-    const rule = `INPUT -p tcp --dport 3260 -m string --algo kmp --hex-string |${hex}| -j DROP`.split(' ');
+  async holdWrites(host: string, hex: string): Promise<HeldWrites> {
+    const packets = `-s ${addressOf(host, 'lab-storage')} -p tcp --dport 3260`;
+    const rule = `INPUT ${packets} -m string --algo kmp --hex-string |${hex}| -j DROP`.split(' ');
     await this.#machine.exec(['iptables', '--insert', ...rule]);
     const wait = 'until iptables --list INPUT 1 -nvx | grep -q "^ *[1-9]"; do sleep 0.1; done';
     return {

@@ -114,7 +114,8 @@ const refuseLogHeader: Refusal = async ({ host, target }, { device, paths }) => 
   await host(2).sh('sync');
   let answer: Promise<string>;
   {
-    await using held = await target.holdWrites(logHeader);
+    // The first host writes to its journal, too, and needs its connection for the reservation.
+    await using held = await target.holdWrites(host(2).name, logHeader);
     answer = answerOf(host(2), `${write(9)} && sync "$1"`, device);
     await held.untilFirst();
     await reserve(host(1), paths);
