@@ -122,7 +122,7 @@ interface Designator {
 function parseDesignators(page: Uint8Array): readonly Designator[] {
   const end = Math.min(page.length, 4 + (((page[2] ?? 0) << 8) | (page[3] ?? 0)));
   const designators: Designator[] = [];
-  for (let at = 4; at + 4 <= end; ) {
+  for (let at = 4; at + 4 <= end;) {
     const bytes = part(page.subarray(0, end), at + 4, page[at + 3]);
     if (bytes === undefined) break;
     designators.push({

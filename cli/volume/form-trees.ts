@@ -164,7 +164,7 @@ class ImageGraph {
   /** The ancestors of an image, the nearest first. Stops at a circle, which only a damaged catalog has. */
   #ancestorsOf(image: string): readonly Image[] {
     const found = new Set<Image>();
-    for (let next = this.#images.get(image); next?.parent !== undefined; ) {
+    for (let next = this.#images.get(image); next?.parent !== undefined;) {
       next = this.#images.get(next.parent);
       if (next === undefined || found.has(next)) break;
       found.add(next);

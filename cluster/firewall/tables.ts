@@ -31,7 +31,7 @@ export async function readLoaded(family: Family): Promise<readonly Table[]> {
 export async function changeLoaded(name: string, change: (text: string) => string): Promise<void> {
   const { CommandError, run } = await import('../../src/commands/run.ts');
   // iptables-restore 1.4.21 cannot wait for other programs. A lost race can also show as a failed COMMIT.
-  for (const end = performance.now() + timeout; ; ) {
+  for (const end = performance.now() + timeout; ;) {
     try {
       await run(`${name}-restore`, ['--noflush'], { input: change(await save(name)), timeout });
       return;

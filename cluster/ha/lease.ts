@@ -66,7 +66,7 @@ export class Lease {
 
   /** Renews the lease, and resets this host after its end. */
   async keep(signal: AbortSignal): Promise<void> {
-    for (let ends = 0; !signal.aborted; ) {
+    for (let ends = 0; !signal.aborted;) {
       if (this.state !== 'none') this.#note();
       if (this.state !== 'none' && this.#age > staleReading) void this.#askPeers();
       const hadTime = performance.now() - this.#startedAt >= this.#timeout;

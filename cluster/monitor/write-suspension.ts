@@ -22,7 +22,7 @@ export class WriteSuspension {
   }
 
   async #follow(scsiId: string): Promise<void> {
-    for (let done: boolean | undefined; done !== this.#wishes.get(scsiId); ) {
+    for (let done: boolean | undefined; done !== this.#wishes.get(scsiId);) {
       done = this.#wishes.get(scsiId);
       await (done ? this.#host.suspendWrites(scsiId) : this.#host.resumeWrites(scsiId)).catch(
         (error: Error) =>

@@ -23,8 +23,7 @@ export type CopyKind = 'copy' | 'mirror';
 
 /** How a copy ended. */
 export type CopyOutcome =
-  | { readonly state: 'complete' }
-  | { readonly state: 'failed'; readonly failure: string };
+  { readonly state: 'complete' } | { readonly state: 'failed'; readonly failure: string };
 
 /**
  * The state of a copy. A mirror is complete once it equals the disk, and stays complete while the disk is

@@ -74,7 +74,7 @@ async function main(): Promise<void> {
   onNewDisks(addNewDisks);
   void serveClosingDisks();
   void followCacheBudget(() => [...disks.values()]);
-  for (let needed = performance.now(); ; ) {
+  for (let needed = performance.now(); ;) {
     list();
     if ([...disks.values()].some(isRunning) || hasNewDisks) needed = performance.now();
     // No call can find a watcher without its file, so the next call starts another.

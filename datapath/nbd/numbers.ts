@@ -71,7 +71,7 @@ export async function takeNumber(
   makeHostFolder(hostPaths.run, 0o755);
   makeHostFolder(claimsFolder());
   const numbers = freeNumbers(kernel);
-  for (let made = 0; made < newDevices; ) {
+  for (let made = 0; made < newDevices;) {
     const number = numbers.next().value;
     if (number - firstNumber >= fewDisks) requireConnection(kernel);
     onChosen(number);
@@ -81,7 +81,7 @@ export async function takeNumber(
     let isConnected = false;
     try {
       const end = performance.now() + (isNew ? udevTimeout : 0);
-      for (isConnected = connect(number); !isConnected && performance.now() < end; ) {
+      for (isConnected = connect(number); !isConnected && performance.now() < end;) {
         await sleep(10);
         isConnected = connect(number);
       }

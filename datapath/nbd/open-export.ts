@@ -65,7 +65,7 @@ function performHandshake(fd: number, name: string): Description {
   const flags = Buffer.alloc(4);
   flags.writeUInt32BE(agreed);
   uninterrupted(() => writeSync(fd, Buffer.concat([flags, goTo(name)])));
-  for (let described: Description | undefined; ; ) {
+  for (let described: Description | undefined; ;) {
     const head = read(fd, 20);
     if (head.readBigUInt64BE() !== replyMagic) throw new Error('it speaks another protocol');
     const type = head.readUInt32BE(12);
@@ -105,7 +105,7 @@ function option(type: number, data: Buffer): Buffer {
 
 function read(fd: number, length: number): Buffer {
   const data = Buffer.alloc(length);
-  for (let at = 0; at < length; ) {
+  for (let at = 0; at < length;) {
     const count = uninterrupted(() => readSync(fd, data, at, length - at, null));
     if (count === 0) throw new Error('it has closed the connection');
     at += count;

@@ -51,7 +51,7 @@ export async function hasFront(qmp: Qmp): Promise<boolean> {
 export async function listChainNodes(qmp: Qmp, served?: string): Promise<readonly string[]> {
   const { nodes, edges } = await readGraph(qmp);
   const chain: string[] = [];
-  for (let next: string | undefined = served ?? (await nodeToServe(qmp)); next !== undefined; ) {
+  for (let next: string | undefined = served ?? (await nodeToServe(qmp)); next !== undefined;) {
     const name: string = next;
     // While a job works on images, QEMU inserts a filter above them.
     const isImage = !name.startsWith('#') && name !== frontNode;

@@ -32,7 +32,7 @@ export async function recoverDisk(disk: LiveDisk, qmp: Qmp): Promise<RecoveredDi
 
 /** Repeats that while it helps, because an image can only be closed after its child. */
 async function closeUnused(qmp: Qmp, chain: readonly string[]): Promise<void> {
-  for (let before = Number.POSITIVE_INFINITY; ; ) {
+  for (let before = Number.POSITIVE_INFINITY; ;) {
     const unused = (await listImageNodes(qmp)).filter((node) => !chain.includes(node));
     if (unused.length === 0 || unused.length >= before) return;
     for (const node of unused) await closeImage(qmp, node);

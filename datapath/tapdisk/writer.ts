@@ -62,7 +62,7 @@ export async function stopWriter(key: string): Promise<void> {
   const fd = openMark(key);
   if (fd === undefined) return;
   try {
-    for (const end = performance.now() + limit; !tryLock(fd, 'exclusive'); ) {
+    for (const end = performance.now() + limit; !tryLock(fd, 'exclusive');) {
       if (fstatSync(fd).size === 0) writeSync(fd, 'ended');
       for (const pid of listHolders(merging)) {
         if (programOf(pid) === program) kill(pid);

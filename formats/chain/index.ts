@@ -33,7 +33,7 @@ export function readChain(path: string, format: ImageFormat): Chain {
   const images: ChainImage[] = [];
   const seen = new Set<string>();
   let size: bigint | undefined;
-  for (let next: ChainImage | undefined = { path, format }; next !== undefined; ) {
+  for (let next: ChainImage | undefined = { path, format }; next !== undefined;) {
     const image: ChainImage = { path: followLink(next.path), format: next.format };
     const { dev, ino } = identify(image.path);
     if (seen.size === seen.add(`${dev}:${ino}`).size) throw damaged(image.path, 'builds on itself');

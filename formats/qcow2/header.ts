@@ -132,7 +132,7 @@ function readExtensions(bytes: Buffer, start: number): Extensions {
   const backing = Number(bytes.readBigUInt64BE(8));
   const end = backing === 0 ? bytes.length : Math.min(backing, bytes.length);
   const extensions = new Map<number, Buffer>();
-  for (let at = start; at + 8 <= end; ) {
+  for (let at = start; at + 8 <= end;) {
     const type = bytes.readUInt32BE(at);
     const length = bytes.readUInt32BE(at + 4);
     if (type === 0) break;

@@ -19,7 +19,7 @@ export function dropUnusedEnd(file: string, ahead: number): void {
   if (isDirty || length % Math.max(step, cluster) !== 0) return;
   let unused = length / cluster;
   if (tables.isCountedFrom(unused - 1)) return;
-  for (let lowest = Math.max(0, Math.floor((length - ahead - step) / cluster)); lowest < unused; ) {
+  for (let lowest = Math.max(0, Math.floor((length - ahead - step) / cluster)); lowest < unused;) {
     const middle = Math.floor((lowest + unused) / 2);
     if (tables.isCountedFrom(middle)) lowest = middle + 1;
     else unused = middle;

@@ -85,7 +85,7 @@ async function countData(parts: readonly DataPart[], enough: number, signal?: Ab
   try {
     for (const { length, place } of parts) {
       if (place === undefined) count += length;
-      for (let at = 0; place !== undefined && at < length && count <= enough; ) {
+      for (let at = 0; place !== undefined && at < length && count <= enough;) {
         signal?.throwIfAborted();
         const file = files.get(place.file) ?? (await open(place.file, 'r'));
         files.set(place.file, file);

@@ -9,13 +9,7 @@ import { portalName } from './sessions.ts';
 
 /** Why a login to a portal failed. */
 export type LoginFailureKind =
-  | 'authentication'
-  | 'refused'
-  | 'unreachable'
-  | 'timeout'
-  | 'hostname'
-  | 'target'
-  | 'daemon';
+  'authentication' | 'refused' | 'unreachable' | 'timeout' | 'hostname' | 'target' | 'daemon';
 
 export interface LoginFailure extends PortalFailure {
   readonly kind: LoginFailureKind;

@@ -118,7 +118,7 @@ function request(
 }
 
 function* messages(data: Buffer): Generator<{ readonly type: number; readonly payload: Buffer }> {
-  for (let at = 0; at + 16 <= data.length; ) {
+  for (let at = 0; at + 16 <= data.length;) {
     const length = data.readUInt32LE(at);
     yield { type: data.readUInt16LE(at + 4), payload: Buffer.from(data.subarray(at + 16, at + length)) };
     at += padded(length);
@@ -139,7 +139,7 @@ function encode(attributes: readonly Attribute[]): Buffer {
 
 function decode(data: Buffer): readonly Attribute[] {
   const attributes: Attribute[] = [];
-  for (let at = 0; at + 4 <= data.length; ) {
+  for (let at = 0; at + 4 <= data.length;) {
     const length = data.readUInt16LE(at);
     attributes.push({
       type: data.readUInt16LE(at + 2) & ~nestedFlag,

@@ -36,7 +36,7 @@ export function read(volume: Volume): Buffer {
 export function runs(volume: Volume): string {
   const bytes = read(volume);
   const found: string[] = [];
-  for (let start = 0; start < bytes.length; ) {
+  for (let start = 0; start < bytes.length;) {
     const byte = bytes[start] as number;
     let end = start + 512;
     while (end < bytes.length && bytes[end] === byte) end += 512;

@@ -178,7 +178,7 @@ describe(`random operations, seed ${seed}`, () => {
     const blocks = 1 + random.below(volume.content.length - start);
     const byte = random.below(256);
     return async () => {
-      for (let isDone = false; !isDone; ) {
+      for (let isDone = false; !isDone;) {
         const found = await worker.call('Volume.stat', { sr, key: volume.key });
         using use = await tryToUse(imageOf(found), 'write');
         isDone = use !== undefined;

@@ -36,7 +36,7 @@ export const heavyWrites: Scenario = {
       const readBoots = () => Promise.all(hosts.map((each) => each.bootId()));
       const boots = await readBoots();
       floods.push(...(await Promise.all(hosts.map((each) => startFlood(each, sr)))));
-      for (const end = performance.now() + minutes * 60_000; performance.now() < end; ) {
+      for (const end = performance.now() + minutes * 60_000; performance.now() < end;) {
         await sleep(20_000);
         assert.deepEqual(await readBoots(), boots, 'a host was reset');
       }

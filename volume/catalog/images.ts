@@ -43,7 +43,7 @@ export function listImages(database: CatalogReader): readonly Image[] {
  */
 export function listChain(database: CatalogReader, leaf: Image): readonly Image[] {
   const chain = new Map<string, Image>();
-  for (let image: Image | undefined = leaf; image !== undefined; ) {
+  for (let image: Image | undefined = leaf; image !== undefined;) {
     if (chain.has(image.uuid)) {
       throw catalogDamaged(`The image ${leaf.uuid} is its own ancestor, says the catalog`);
     }

@@ -94,7 +94,7 @@ export function unpack(packed: Uint8Array): Uint8Array {
 }
 
 function setRange(bitmap: Uint8Array, first: number, end: number, isIn = true): void {
-  for (let block = first; block < end; ) {
+  for (let block = first; block < end;) {
     if ((block & 7) === 0 && end - block >= 8) {
       // Fill whole bytes for speed, because a disk of 16 TiB has 268 million blocks.
       const bytes = (end - block) >> 3;

@@ -81,7 +81,7 @@ export class Diagnosis {
   /** Lists an image and its ancestors, as far as they have rows. Ends if an image is its own ancestor. */
   chain(uuid: string): readonly string[] {
     const found = new Set<string>();
-    for (let next: string | undefined = uuid; next !== undefined && !found.has(next); ) {
+    for (let next: string | undefined = uuid; next !== undefined && !found.has(next);) {
       found.add(next);
       next = this.images.get(next)?.parent;
     }

@@ -80,7 +80,7 @@ function findDamage(diagnosis: Diagnosis, { name, seen }: ImageFile): void {
 /** Whether an image is its own ancestor in the rows. */
 export function isOwnAncestor({ images }: Diagnosis, uuid: string): boolean {
   const seen = new Set<string>();
-  for (let next = images.get(uuid)?.parent; next !== undefined && !seen.has(next); ) {
+  for (let next = images.get(uuid)?.parent; next !== undefined && !seen.has(next);) {
     if (next === uuid) return true;
     seen.add(next);
     next = images.get(next)?.parent;

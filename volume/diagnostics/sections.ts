@@ -2,6 +2,7 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { arch, loadavg, release, uptime } from 'node:os';
+import type { CpuData } from 'systeminformation/common/types';
 import packageJson from '../../package.json' with { type: 'json' };
 import { carriedPackages, findCommand } from '../../src/commands/find-command.ts';
 import { hostPaths } from '../../src/host-paths.ts';
@@ -112,8 +113,11 @@ function kernel(): readonly string[] {
 }
 
 async function host(): Promise<readonly string[]> {
-  const { cpu, mem } = await import('systeminformation').then((module) => module.default);
-  const [processor, memory] = await Promise.all([cpu(), mem()]);
+  // The main entry would bring the code of all platforms into the package.
+  const { cpu } = await import('systeminformation/linux/cpu');
+  const { mem } = await import('systeminformation/linux/mem');
+  const processor: CpuData = await cpu();
+  const memory = await mem();
   return [
     `CPU: ${processor.manufacturer} ${processor.brand}, ${processor.cores} threads`,
     `memory: ${mebibytes(memory.total)} MiB, ${mebibytes(memory.available)} available; swap ${mebibytes(memory.swapused)} of ${mebibytes(memory.swaptotal)} MiB in use`,
@@ -124,9 +128,9 @@ async function host(): Promise<readonly string[]> {
 }
 
 async function networkInterfaces(): Promise<readonly string[]> {
-  const information = await import('systeminformation').then((module) => module.default);
+  const information = await import('systeminformation/linux/network-interfaces');
   const found = await information.networkInterfaces();
-  return [found].flat().map((nic) => {
+  return found.map((nic) => {
     const speed = nic.speed !== null && nic.speed > 0 ? `${nic.speed} Mbit/s` : 'unknown speed';
     const families = [nic.ip4 === '' ? [] : 'IPv4', nic.ip6 === '' ? [] : 'IPv6'].flat();
     return `${nic.iface}: ${nic.type}, ${nic.operstate}, MTU ${nic.mtu}, ${speed}, ${families.join(' and ') || 'no address'}`;

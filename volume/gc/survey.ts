@@ -47,7 +47,7 @@ export async function survey(sr: AttachedSr, options: MergeOptions): Promise<voi
   const before = readGcNotes(sr.uuid).examined;
   const examined: Record<string, string> = {};
   const tried = new Set<string>();
-  for (let isComplete = false; !isComplete; ) {
+  for (let isComplete = false; !isComplete;) {
     isComplete = true;
     const { listed, files } = await readCatalog(sr, ({ database }) => listAll(database, sr.path));
     const noted = listNotedDamage().filter(({ path }) => path.startsWith(`${imagesFolder(sr.path)}/`));

@@ -17,7 +17,7 @@ const longestPause = 20_000;
 const pauseFactor = 5;
 
 async function watch({ watched, created }: WatcherInput): Promise<never> {
-  for (let begun = created; ; ) {
+  for (let begun = created; ;) {
     const took = 1000 * (process.uptime() - begun);
     await sleep(Math.min(Math.max(shortestPause, pauseFactor * took), longestPause));
     const { answerIfUnusable } = await import('./early-answer.ts');

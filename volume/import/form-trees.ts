@@ -120,7 +120,7 @@ export function chainOf(
   byFile: ReadonlyMap<string, ForeignImage>,
 ): readonly ForeignImage[] {
   const chain = new Set<ForeignImage>();
-  for (let next: ForeignImage | undefined = image; next !== undefined && !chain.has(next); ) {
+  for (let next: ForeignImage | undefined = image; next !== undefined && !chain.has(next);) {
     chain.add(next);
     next = next.parent === undefined ? undefined : byFile.get(next.parent);
   }

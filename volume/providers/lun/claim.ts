@@ -53,7 +53,7 @@ export async function requireStaleClaim(lun: SeenLun, claim: string | undefined)
   // This host's own call cannot be running, because this process holds the LUN's lock.
   if (claim?.split('/')[0] === hostUuid()) return;
   const before = await readArea(lun);
-  for (const end = performance.now() + staleAfter; performance.now() < end; ) {
+  for (const end = performance.now() + staleAfter; performance.now() < end;) {
     await sleep(renewalInterval);
     if (Buffer.compare(before, await readArea(lun)) !== 0) {
       throw new PluginError(

@@ -15,7 +15,7 @@ export async function agreedSize(use: LunUse): Promise<bigint> {
   const { scsiId } = use;
   waitsFor(`all paths to the LUN ${scsiId} to show one size`, agreementTimeout + 60_000);
   const { rescan } = await transportOf(use);
-  for (const end = performance.now() + agreementTimeout; ; ) {
+  for (const end = performance.now() + agreementTimeout; ;) {
     const sizes = await rescan(use);
     const [size, ...others] = new Set(allSizes(sizes));
     if (size !== undefined && others.length === 0) return size;
