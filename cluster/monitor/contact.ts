@@ -1,12 +1,7 @@
 import { PluginError } from '../../src/smapi/errors.ts';
 import type { RunningCluster } from '../members/members.ts';
-import {
-  CancellablePath,
-  type Contender,
-  type Key,
-  type LunPath,
-  type Place,
-} from '../reservations/index.ts';
+import { CancellablePath } from '../reservations/cancellable-path.ts';
+import type { Contender, Key, LunPath, Place } from '../reservations/index.ts';
 import { hostOf, keyOf } from '../reservations/keys.ts';
 import { QuorumView, type Votes } from '../witness/quorum-view.ts';
 import type { Peers } from './peers.ts';

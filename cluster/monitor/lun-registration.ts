@@ -1,6 +1,6 @@
 /** This host's registration on one LUN. */
+import { CancellablePath } from '../reservations/cancellable-path.ts';
 import {
-  CancellablePath,
   findRegistered,
   type Key,
   type LunPath,

@@ -1,5 +1,4 @@
 /** Persistent reservations on the LUNs of a cluster, by which its hosts fence each other. */
-export { CancellablePath } from './cancellable-path.ts';
 export type { Key } from './commands.ts';
 export { type ScsiDisk, withDisk } from './disk.ts';
 export { type Contender, fenceOnLun, takeFromLun } from './duel.ts';
