@@ -101,10 +101,10 @@ export class XenGuest {
     return printed.trim();
   }
 
-  /** All that it printed. */
+  /** All that its programs printed. */
   async console(): Promise<string> {
     const { stdout } = await this.#host.exec(['cat', this.#log], { expect: 'any' });
-    return stdout.replaceAll('\r', '');
+    return withoutKernel(stdout.replaceAll('\r', ''));
   }
 
   /** The number that Xen knows it by. */
@@ -124,6 +124,11 @@ export class XenGuest {
   get #log(): string {
     return `/var/log/xen/console/guest-${this.#name}.log`;
   }
+}
+
+/** The guest's kernel prints to the same console at any time, also into a program's line. The log file keeps its messages. */
+function withoutKernel(printed: string): string {
+  return printed.replace(/\[ *\d+\.\d{6}\] .*\n?/g, '');
 }
 
 /** As xl-disk-configuration(5) has it. */
