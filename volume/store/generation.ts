@@ -76,7 +76,7 @@ export function writeChangeCount(folder: string, changes: number): void {
 }
 
 /** Undefined if the lock file stores no count, for example because an admin recreated it. */
-function readChangeCount(fd: number): number | undefined {
+export function readChangeCount(fd: number): number | undefined {
   const bytes = Buffer.alloc(digits);
   readSync(fd, bytes, 0, digits, 0);
   const text = bytes.toString('latin1');

@@ -2,15 +2,18 @@ import { closeSync, existsSync, fstatSync, openSync } from 'node:fs';
 import { waitsFor } from '../../src/call/deadline.ts';
 import { type LockMode, lock, tryLock } from '../../src/locks/flock.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
-import { noSuchSr } from '../catalog/errors.ts';
+import { isLockTimeout, noSuchSr, toStorageError } from '../catalog/errors.ts';
 import type { CatalogLock } from '../catalog/locked.ts';
 import { catalogFile, catalogLockFile } from '../layout/sr-folder.ts';
+import { readChangeCount } from './generation.ts';
 
 /**
- * Milliseconds that a call waits for the catalog by default. An array may need 30 s to switch to its other
+ * Milliseconds that a call waits for a catalog that does not change. An array may need 30 s to switch to its other
  * controller, and the owner of the lock waits for the array.
  */
 const defaultTimeout = 60_000;
+/** Milliseconds that a call waits while other calls change the catalog. */
+const busyTimeout = 600_000;
 /**
  * Additional milliseconds for the storage. A call that waits for a hanging call can then name the owner of the lock
  * before its own deadline.
@@ -20,17 +23,21 @@ const storageTimeout = 30_000;
 /**
  * Locks the catalog of the SR in `folder`. The lock also ends if this process dies.
  *
+ * @param timeout milliseconds. Without it, the wait goes on while other calls change the catalog.
  * @throws PluginError `SRUnreachable` if the SR does not exist (any more), `LockTimeout` if the lock stays taken.
  */
 export async function lockCatalog<Mode extends LockMode>(
   folder: string,
   mode: Mode,
-  timeout = defaultTimeout,
+  timeout?: number,
 ): Promise<CatalogLock<Mode>> {
-  waitsFor(`the storage of the SR in ${folder}`, timeout + storageTimeout);
+  setDeadline(folder, timeout ?? defaultTimeout);
   const fd = openLockFile(folder);
   try {
-    if (!tryLock(fd, mode)) await lock(fd, mode, timeout, `the catalog of the SR in ${folder}`);
+    if (!tryLock(fd, mode)) {
+      if (timeout === undefined) await waitForTurn(folder, fd, mode);
+      else await lock(fd, mode, timeout, catalogIn(folder));
+    }
     // SR.destroy removes the lock file while it holds the lock. The lock of a removed file protects nothing.
     if (fstatSync(fd).nlink === 0) throw noSuchSr(folder);
     return { folder, mode, fd, [Symbol.dispose]: () => closeSync(fd) };
@@ -38,6 +45,45 @@ export async function lockCatalog<Mode extends LockMode>(
     closeSync(fd);
     throw error;
   }
+}
+
+/**
+ * Waits as long as the catalog changes. The lock has no queue, so among many calls on slow storage one can miss its
+ * turn for minutes, although none hangs.
+ */
+async function waitForTurn(folder: string, fd: number, mode: LockMode): Promise<void> {
+  let changes = readChanges(folder, fd);
+  for (let waited = 0; waited < busyTimeout; waited += defaultTimeout) {
+    setDeadline(folder, defaultTimeout);
+    try {
+      return await lock(fd, mode, defaultTimeout, catalogIn(folder));
+    } catch (error) {
+      if (!isLockTimeout(error)) throw error;
+      const before = changes;
+      changes = readChanges(folder, fd);
+      if (changes === before) throw error;
+    }
+  }
+  throw new PluginError(
+    'LockTimeout',
+    `Other calls have kept ${catalogIn(folder)} busy for ${busyTimeout / 1000} s. Run fewer at once, and try again.`,
+  );
+}
+
+function readChanges(folder: string, fd: number): number | undefined {
+  try {
+    return readChangeCount(fd);
+  } catch (error) {
+    throw toStorageError(error, 'access to its catalog or images', folder);
+  }
+}
+
+function setDeadline(folder: string, timeout: number): void {
+  waitsFor(`the storage of the SR in ${folder}`, timeout + storageTimeout);
+}
+
+function catalogIn(folder: string): string {
+  return `the catalog of the SR in ${folder}`;
 }
 
 function openLockFile(folder: string): number {
