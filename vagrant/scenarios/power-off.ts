@@ -1,4 +1,5 @@
 import { strict as assert } from 'node:assert';
+import { basename } from 'node:path';
 import type { LunName } from '../lab/target.ts';
 import { tool } from '../lab/tool.ts';
 import type { Scenario } from './scenario.ts';
@@ -12,13 +13,15 @@ import { checkBlocks, startWriter } from './support/writer.ts';
 const lun: LunName = { target: 'pool', number: 1 };
 /** Seconds of work before the power goes. Slow hosts work longer, until each has destroyed a volume. */
 const work = 30;
+/** Mebibytes of the volume that is destroyed right before the second power cut. */
+const destroyedSize = 400;
 
 export const powerOff: Scenario = {
   name: 'power-off',
   letter: 'i',
   title: 'all machines lose their power at once',
   proves:
-    'when the power is back, the cluster and the SR come back with all that was acknowledged: data that guests have flushed, and every change of the catalog',
+    'when the power is back, the cluster and the SR come back with all that was acknowledged: data that guests have flushed, every change of the catalog, and the space of a destroyed volume',
   hosts: 3,
   async run(stage) {
     await stage.haveCluster();
@@ -26,6 +29,12 @@ export const powerOff: Scenario = {
     const sr = await temporarySr(stage, host(1), lun, 'the SR of scenario i');
     await attachSr(hosts, sr);
     const machines = ['target', ...hosts.map(({ name }) => name)].map((name) => vagrant.machine(name));
+    const powerOn = async (): Promise<void> => {
+      await vagrant.machine('target').start();
+      await Promise.all(hosts.map(({ machine }) => machine.start(240_000)));
+      await Promise.all(hosts.map(startCluster));
+      await completeCluster(hosts, 120);
+    };
 
     const disks = await Promise.all(
       hosts.map(async (each) => {
@@ -59,10 +68,7 @@ export const powerOff: Scenario = {
       return `acknowledged: ${blocks.join(', ')} blocks and ${changes.map(({ calls }) => calls).join(', ')} changes of the catalog`;
     });
     await step('power for all, and the cluster', async () => {
-      await vagrant.machine('target').start();
-      await Promise.all(hosts.map(({ machine }) => machine.start(240_000)));
-      await Promise.all(hosts.map(startCluster));
-      await completeCluster(hosts, 120);
+      await powerOn();
       return 'quorate, with all hosts';
     });
     await step('SR.attach on all hosts at once', async () => {
@@ -91,6 +97,24 @@ export const powerOff: Scenario = {
         }),
       );
       return said.join('; ');
+    });
+    await step('no power right after Volume.destroy', async () => {
+      const free = async (): Promise<number> =>
+        Number((await host(1).call('SR.stat', { sr: sr.uuid })).free_space) / 1_048_576;
+      const before = await free();
+      const { key, uri } = await createVolume(host(1), sr, 'destroyed last', destroyedSize);
+      const image = `${host(1).mountPoint(sr.uuid)}/images/${basename(new URL(uri[0] ?? '').pathname)}`;
+      await host(1).sh('test -f "$1"; fallocate --length "$2"M "$1"; sync "$1"', [image, `${destroyedSize}`]);
+      await host(1).call('Volume.destroy', { sr: sr.uuid, key });
+      await Promise.all(machines.map((machine) => machine.powerCut()));
+      await powerOn();
+      await attachSr(hosts, sr);
+      // Each host adds its changes to gfs2's count of free blocks only twice a minute.
+      await eventually('the space of the volume is free', { within: 120 }, async () => {
+        const lost = before - (await free());
+        assert(lost < destroyedSize / 2, `${Math.round(lost)} MiB are lost`);
+      });
+      return `its ${destroyedSize} MiB are free`;
     });
     await step('work goes on, and the filesystem is whole', async () => {
       for (const each of hosts) {

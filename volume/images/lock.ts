@@ -17,6 +17,7 @@ import { type AttachedSr, imagesAreLocal } from '../attached/attached.ts';
 import type { Intent } from '../catalog/intents.ts';
 import type { VolumeRow } from '../catalog/volumes.ts';
 import { imageFile } from '../layout/sr-folder.ts';
+import { commitFreedBlocks, mayBeRemoved } from './freed-blocks.ts';
 import { describeVolume, volumesInUse } from './in-use.ts';
 import { volumeUri } from './uri.ts';
 
@@ -114,10 +115,14 @@ export class ImageLocks implements Disposable {
 
   /** Releases the locks. This also frees the blocks of removed images, which takes long for big images. */
   [Symbol.dispose](): void {
-    for (const { use, fd } of this.#acquired.values()) {
+    const acquired = [...this.#acquired.values()];
+    const needsCommit =
+      !imagesAreLocal(this.#sr) && acquired.some(({ fd }) => fd !== undefined && mayBeRemoved(fd));
+    for (const { use, fd } of acquired) {
       use[Symbol.dispose]();
       if (fd !== undefined) closeSync(fd);
     }
+    if (needsCommit) commitFreedBlocks(this.#sr.path);
   }
 }
 
