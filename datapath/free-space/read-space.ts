@@ -1,8 +1,10 @@
 /** Reads the free space of filesystems. A filesystem that hangs blocks only its own reader. */
 import { statfs, writeFile } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
 import { arraySpaceOf } from '../../src/array-space.ts';
 import { gfs2File } from '../../src/gfs2-sysfs.ts';
 import { mountOf } from '../../src/mounts.ts';
+import { readText } from '../../src/proc.ts';
 import { limitToArray, type Space } from './thresholds.ts';
 
 /** Milliseconds between two exchanges of allocation counts with the other hosts. */
@@ -33,10 +35,12 @@ export function freeSpaceReader(folder: string): () => Promise<Space | undefined
 
 /**
  * Makes this host share its allocation counts. Hosts of a gfs2 count what they allocate and free by
- * themselves. They tell each other every 30 s (the mount's statfs_quantum), or on request (`statfs_sync` in
+ * themselves. They tell each other every 28 s (the mount's statfs_quantum), or on request (`statfs_sync` in
  * fs/gfs2/sys.c of Linux).
  */
 async function syncAllocationCounts(folder: string): Promise<void> {
   const file = gfs2File(mountOf(folder), 'statfs_sync');
-  if (file !== undefined) await writeFile(file, '1\n');
+  // During a withdrawal, the request can spin for ever in XCP-ng's kernel; see volume/providers/lun/mount.ts.
+  if (file === undefined || readText(join(dirname(file), 'withdraw')) === '1') return;
+  await writeFile(file, '1\n');
 }

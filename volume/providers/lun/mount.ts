@@ -29,8 +29,12 @@ const passingUse = 5_000;
 /**
  * With access times, every read would write to the storage, and reads on other hosts would wait for that.
  * `_netdev` tells systemd to unmount before it stops the network.
+ *
+ * XCP-ng's kernel hangs if gfs2_logd withdraws while gfs2_quotad syncs the allocation counts: gfs2_glock_dq then
+ * sleeps with a spinlock. By default, both wake together every 30 s. Such timers are rounded up to steps of 2 s, so
+ * `statfs_quantum=29` would not part them.
  */
-const options = 'noatime,nodiratime,_netdev';
+const options = 'noatime,nodiratime,_netdev,statfs_quantum=28';
 
 /**
  * MS_NOATIME, MS_NODIRATIME and MS_LAZYTIME of mount(2). Without MS_LAZYTIME, each write also updates a time
