@@ -4,7 +4,8 @@
  * gfs2 frees them when the last descriptor is closed, and commits that up to 30 s later. Unlike local filesystems, it
  * does not repeat a lost freeing when it replays the journal. The space would then count as used.
  */
-import { closeSync, fstatSync, fsyncSync, futimesSync, openSync } from 'node:fs';
+import { fstatSync, utimesSync } from 'node:fs';
+import { syncDirectory } from '../../src/atomic-file.ts';
 import { log } from '../../src/posix/log.ts';
 import { messageOf } from '../../src/text/error-message.ts';
 import { imagesFolder } from '../layout/sr-folder.ts';
@@ -21,12 +22,11 @@ export function mayBeRemoved(fd: number): boolean {
 /** Commits this host's journal of the SR in `folder`. Failures are only logged, because the images are gone. */
 export function commitFreedBlocks(folder: string): void {
   try {
-    using open = new DisposableStack();
-    const fd = open.adopt(openSync(imagesFolder(folder), 'r'), closeSync);
+    const images = imagesFolder(folder);
     // fsync commits only for a changed file. syncfs would also wait for the data of all other files.
     const now = new Date();
-    futimesSync(fd, now, now);
-    fsyncSync(fd);
+    utimesSync(images, now, now);
+    syncDirectory(images);
   } catch (error) {
     log('warning', `the freed space of the SR in ${folder} was not committed: ${messageOf(error)}`);
   }
