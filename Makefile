@@ -157,7 +157,7 @@ build/fault-points/.built: build/installed test/support/call-process.ts test/sup
 	cp --recursive --symbolic-link --no-clobber $(CURDIR)/build/root/usr/libexec/gfs2-iscsi-sr/. build/fault-points
 	touch $@
 
-build/bundles/.built: $(SOURCES) packaging/bundle.ts packaging/line-table.ts packaging/plugins.ts build/Release/.built
+build/bundles/.built: $(SOURCES) packaging/bundle.ts packaging/licences.ts packaging/line-table.ts packaging/plugins.ts build/Release/.built
 	rm -rf build/bundles
 	$(NODE) packaging/bundle.ts build/bundles
 	touch $@

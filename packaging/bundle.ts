@@ -11,6 +11,7 @@ import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join, relative, resolve } from 'node:path';
 import { build, type PreRenderedChunk } from 'rolldown';
 import { lineTableMark } from '../src/smapi/backtrace.ts';
+import { copyLibraryLicences } from './licences.ts';
 import { formLineTable } from './line-table.ts';
 import { plugins, programs } from './plugins.ts';
 
@@ -76,9 +77,14 @@ const built = await build({
 
 rmSync(modules, { recursive: true, force: true });
 mkdirSync(modules, { recursive: true });
-for (const { fileName, code, map } of built.output.filter((each) => each.type === 'chunk')) {
+const chunks = built.output.filter((each) => each.type === 'chunk');
+for (const { fileName, code, map } of chunks) {
   const table = map && lineTableMark + JSON.stringify(formLineTable(code, map.toString(), modules, root));
   writeFileSync(join(modules, fileName), `${code}${table ?? ''}\n`);
 }
 for (const { name, main } of entries)
   writeFileSync(join(output, `${name}.cjs`), `require('./modules/${fileOf(main)}');\n`);
+copyLibraryLicences(
+  chunks.flatMap(({ moduleIds }) => moduleIds),
+  join(output, 'licences/npm'),
+);

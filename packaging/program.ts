@@ -35,6 +35,7 @@ export function copyProgram(bundles: string, program: string): void {
     copyExecutable(join(root, 'build/Release', name), join(program, name));
   mkdirSync(join(program, 'runtime'), { recursive: true });
   copyExecutable(process.execPath, join(program, 'runtime/node'));
+  copyFileSync(join(root, `node_modules/node-linux-${process.arch}/LICENSE`), join(program, 'licences/node'));
   // The loader finds it by its name here. It would split a path that has blanks.
   symlinkSync('../flush_lun.so', join(program, 'runtime/flush_lun.so'));
 }
@@ -43,7 +44,8 @@ export function copyProgram(bundles: string, program: string): void {
 export function copyParts(bundles: string, program: string): void {
   mkdirSync(program, { recursive: true });
   for (const file of globSync(join(bundles, '*.cjs'))) copyFileSync(file, join(program, basename(file)));
-  cpSync(join(bundles, 'modules'), join(program, 'modules'), { recursive: true });
+  for (const name of ['modules', 'licences'])
+    cpSync(join(bundles, name), join(program, name), { recursive: true });
   for (const file of [...addons, ...preloaded]) copyFileSync(file, join(program, basename(file)));
   copyFileSync(join(root, 'LICENSE'), join(program, 'LICENSE'));
   writeFileSync(join(program, 'version'), `${packageVersion}\n`);

@@ -6,6 +6,7 @@ import { execFileSync } from 'node:child_process';
 import {
   chmodSync,
   copyFileSync,
+  cpSync,
   existsSync,
   globSync,
   mkdirSync,
@@ -98,9 +99,15 @@ function mappedLibraries(loader: string, folders: readonly string[], binary: str
   });
 }
 
-/** Copies Debian's copyright files, which name the authors and the licences. */
+/**
+ * Copies Debian's copyright files, which name the authors and the licences. They refer to the texts in
+ * /usr/share/common-licenses, which XCP-ng lacks.
+ */
 function copyLicences(debian: string, packages: readonly DebianPackage[], folder: string): void {
-  mkdirSync(folder);
+  cpSync('/usr/share/common-licenses', join(folder, 'common-licenses'), {
+    recursive: true,
+    verbatimSymlinks: true,
+  });
   for (const { name } of packages) {
     copyFileSync(join(debian, 'usr/share/doc', name, 'copyright'), join(folder, name));
   }

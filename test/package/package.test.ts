@@ -112,6 +112,32 @@ bare ${carried}/spare/dlm_tool -V`);
     expect(stdout).toContain('totem.crypto_cipher (str) = aes256');
     expect(stdout).toMatch(/\/dlm_tool \d/);
   });
+
+  it('has the licence of each program and library that it brings', () => {
+    using root = makeBareRoot();
+    unpack(root);
+    const program = join(root.path, 'usr/libexec/gfs2-iscsi-sr');
+    const read = (file: string): string => readFileSync(join(program, file), 'utf8');
+    const named = (pattern: RegExp, files: readonly string[]): ReadonlySet<string> =>
+      new Set(files.flatMap((file) => [...read(file).matchAll(pattern)].map(([, name = '']) => name)));
+
+    // The tables for backtraces name each source of a module.
+    const modules = globSync('modules/*', { cwd: program });
+    const libraries = named(/"(?:[^"\s]*\/)?node_modules\/((?:@[^/"]+\/)?[^/"]+)\//g, modules);
+    expect(libraries).toContain('execa');
+    const lacksLicence = (name: string): boolean =>
+      globSync(join(program, 'licences/npm', name, '*')).length === 0;
+    expect([...libraries].filter(lacksLicence)).toEqual([]);
+
+    expect(read('licences/node')).toContain('Copyright Node.js contributors');
+
+    const notices = [...named(/^(\S+) /gm, ['carried/packages'])].map((name) => `licences/${name}`);
+    const texts = named(/\/usr\/share\/common-licenses\/(\w+(?:[-.]\w+)*)/g, notices);
+    expect(texts).toContain('GPL-2');
+    expect([...texts].filter((name) => !existsSync(join(program, 'licences/common-licenses', name)))).toEqual(
+      [],
+    );
+  });
 });
 
 it(
