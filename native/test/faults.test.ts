@@ -81,21 +81,23 @@ describe('a target that never answers', () => {
 
   test('a command: the command is given up, the session goes on', async () => {
     let asked = 0;
+    const givenUp = Promise.withResolvers<void>();
     await session(
       async (peer, request) => {
         if (asked++ > 0) return peer.succeed(request, 'later');
-        await pause(600);
+        await givenUp.promise;
         peer.succeed(request, 'too late');
       },
       async (session) => {
         const error = await failure(session.command(1, new Uint8Array(6), { dataIn: 64 }));
         expect(error).toMatchObject({ kind: 'timeout', step: 'command', target: TARGET, lun: 1 });
         expect(error.message).toContain(`Cannot run TEST UNIT READY on LUN 1 of ${TARGET} at portal`);
-        await pause(350);
+        givenUp.resolve();
         expect(Buffer.from(await session.command(1, new Uint8Array(6), { dataIn: 64 })).toString()).toBe(
           'later',
         );
       },
+      { timeout: 2_000 },
     );
     await expectNoLeak(before);
   });

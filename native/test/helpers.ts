@@ -7,9 +7,12 @@ import { type FakePeer, FakeTarget, OPCODE, type Pdu } from './fake-target.ts';
 export const INITIATOR = 'iqn.2026-01.test.host:initiator';
 export const TARGET = 'iqn.2026-01.test.fake:target';
 
+/** Milliseconds that suffice on a busy machine. A test of a timeout sets its own. */
+const usualTimeout = 10_000;
+
 export const options = (
   fake: { host: string; port: number },
-  timeout = 400,
+  timeout = usualTimeout,
 ): ConnectionOptions & { target: string } => ({
   portal: { host: fake.host, port: fake.port },
   initiatorName: INITIATOR,
@@ -43,7 +46,7 @@ export async function failure(promise: Promise<unknown>): Promise<IscsiError> {
 export async function session<T>(
   serve: (peer: FakePeer, request: Pdu) => unknown,
   use: (session: Session, fake: FakeTarget) => Promise<T>,
-  { timeout = 400, text = '' } = {},
+  { timeout = usualTimeout, text = '' } = {},
 ): Promise<T> {
   await using fake = await FakeTarget.start(async (peer) => {
     await peer.login(text);
