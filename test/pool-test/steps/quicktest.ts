@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { logFile } from '../logs.ts';
+import { testsWith } from '../quicktest-output.ts';
 import type { Stage } from '../stage.ts';
 import type { Step } from '../step.ts';
 
@@ -44,14 +45,7 @@ export const quicktest: readonly Step[] = Object.entries(suites).map(([name, sui
     const output = await stage.pool.entry.run(['sh', '-c', script, 'sh', sr, suite], limit);
     writeFileSync(logFile(name), output);
     await stage.plug(sr);
-    const tests = (result: string): readonly string[] => [
-      ...new Set(
-        [...output.matchAll(new RegExp(`^[> ] \\[${result}\\] .*? \\d+ +(.+?) *$`, 'gm'))].map(
-          ([, test = '']) => test,
-        ),
-      ),
-    ];
-    const [passed, failed] = [tests('OK'), tests('FAIL')];
+    const [passed, failed] = [testsWith('OK', output), testsWith('FAIL', output)];
     assert.match(output, / tests? run\./, `quicktest did not finish: ${output.slice(-500)}`);
     const unexpected = failed.filter((test) => !failsInXapi.test(test));
     assert.ok(
