@@ -82,6 +82,26 @@ it("LVM and udev read the host's own loop device, but not that of a guest", asyn
   expect(existsSync(`/dev/gfs2-sr-hidden/${basename(link)}`)).toBe(false);
 });
 
+it("udev starts no program for xapi's NBD devices, which would keep them open", () => {
+  writeSettings();
+  const startsProgram = (path: string): boolean => {
+    const [name, type] = [basename(path), path.includes('/') ? 'partition' : 'disk'];
+    // A fake sysfs, because the kernel may lack NBD.
+    const steps = [
+      'mount -t tmpfs none /sys',
+      `mkdir -p /sys/class/block /sys/devices/${path}`,
+      `cd /sys/devices/${path}`,
+      `printf 'DEVNAME=${name}\\nDEVTYPE=${type}\\n' > uevent`,
+      'ln -s /sys/class/block subsystem',
+      `cp ${packaging}/carried/11-*.rules /run/udev/rules.d`,
+      'SYSTEMD_DEVICE_VERIFY_SYSFS=0 udevadm test --action=change "$PWD" 2>&1',
+    ];
+    return onHost([], 'none', steps.join('\n')).includes('set /dev/gfs2-sr-hidden');
+  };
+  const ours = ['nbd1000', 'nbd12345', 'nbd1000/nbd1000p1'];
+  expect(['nbd0', 'nbd23', 'nbd999', 'nbd100/nbd100p1', ...ours].filter(startsProgram)).toEqual(ours);
+});
+
 it.each([
   'local {\n\t# filter = [ "a|.*|" ]\n}\n',
   'devices {\n\tglobal_filter = [ "r|/dev/sdy|" ]\n}\n',
