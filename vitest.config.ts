@@ -2,9 +2,9 @@ import { availableParallelism } from 'node:os';
 import { defineConfig } from 'vitest/config';
 import { LongestFirst } from './test/support/sequencer.ts';
 
-/** These tests set environment variables. Modules of the product read them only once, so each file needs a process of its own. */
+/** Each of these files needs a process of its own. They replace modules, or set environment variables that the product reads only once. */
 const alone = [
-  'volume/{health/write-cache,metrics/xcp-rrdd/files}.test.ts',
+  'volume/{calls/sr-detach,health/write-cache,metrics/xcp-rrdd/files}.test.ts',
   'test/cluster/{requests,thin-array}.test.ts',
   'test/datapath/{closing,drain,full-storage,iscsi,qcow2-volumes}.test.ts',
   'test/dom0/old-kernel.test.ts',

@@ -1,4 +1,4 @@
-import { PluginError } from '../../src/smapi/errors.ts';
+import { isKind } from '../../src/smapi/errors.ts';
 import type { Handler } from '../../src/smapi/interface.ts';
 import { type AttachedSr, findAttached } from '../attached/attached.ts';
 import { forgetAttached } from '../attached/record.ts';
@@ -26,9 +26,9 @@ export const detach: Handler<'SR.detach'> = async ({ sr }) => {
   try {
     await provider.detach(attached);
   } catch (error) {
-    // A timer may have started a task meanwhile.
-    const isInUse = error instanceof PluginError && error.name === 'SRInUse';
-    if (!isInUse || !(await stopBackgroundTasks(attached.uuid))) throw error;
+    if (!isKind(error, 'SRInUse')) throw error;
+    // A timer may have started a task meanwhile. That task may have ended by now, so its absence proves nothing.
+    await stopBackgroundTasks(attached.uuid);
     await provider.detach(attached);
   }
   removeUnusedCopies();

@@ -7,12 +7,8 @@ export const backgroundTasks = { collection: 'collect garbage', trim: 'discard f
 /** Milliseconds to wait for the end of the tasks. */
 const timeout = 15_000;
 
-/**
- * Stops the background tasks of this host for an SR. Returns when they have ended, or after a timeout.
- *
- * @returns whether there were any.
- */
-export async function stopBackgroundTasks(sr: string): Promise<boolean> {
+/** Stops the background tasks of this host for an SR. Returns when they have ended, or after a timeout. */
+export async function stopBackgroundTasks(sr: string): Promise<void> {
   const isRunning = (id: string): boolean => {
     const found = findTask(id);
     return found !== undefined && found.sr === sr && isBackground(found.what) && isPending(found.task);
@@ -20,7 +16,6 @@ export async function stopBackgroundTasks(sr: string): Promise<boolean> {
   const running = listTasks().filter(isRunning);
   for (const id of running) requestCancel(id);
   await waitUntil(() => !running.some(isRunning), { timeout, every: 50 });
-  return running.length > 0;
 }
 
 function isBackground(what: string): boolean {
