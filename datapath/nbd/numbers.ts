@@ -18,6 +18,7 @@ import type { NbdKernel } from './kernel.ts';
 
 /** The devices that stay free for xapi. It asks for as many if it loads the module itself. */
 export const devicesOfXapi = 24;
+/** udev's rule (packaging/carried/11-gfs2-iscsi-sr.rules) knows our devices by this. */
 const firstNumber = 1_000;
 /** Devices that are made in advance, because the kernel needs some 10 ms for each, and a VM has few disks. */
 const spareDevices = 4;

@@ -1,4 +1,4 @@
-/** SR.detach with a fake provider, whose filesystem is busy for some tries. */
+/** SR.detach with a fake provider, which refuses a given number of tries with SRInUse. */
 import { beforeEach, expect, it, vi } from 'vitest';
 import { PluginError } from '../../src/smapi/errors.ts';
 import { detach } from './sr-detach.ts';
@@ -27,7 +27,7 @@ beforeEach(() => {
   Object.assign(fake, { isMounted: true, isRecorded: true });
 });
 
-it('detaches an SR whose garbage collection has ended right after it blocked the unmount', async () => {
+it('tries again after a refusal, also if no background task runs any more', async () => {
   fake.busyTries = 1;
   await call();
   expect(fake).toMatchObject({ isMounted: false, isRecorded: false });
