@@ -4,7 +4,7 @@ import { LongestFirst } from './test/support/sequencer.ts';
 
 /** Each of these files needs a process of its own. They replace modules, or set environment variables that the product reads only once. */
 const alone = [
-  'volume/{calls/sr-detach,health/write-cache,metrics/xcp-rrdd/files}.test.ts',
+  'volume/{health/write-cache,metrics/xcp-rrdd/files}.test.ts',
   'test/cluster/{requests,thin-array}.test.ts',
   'test/datapath/{closing,drain,full-storage,iscsi,qcow2-volumes}.test.ts',
   'test/dom0/old-kernel.test.ts',

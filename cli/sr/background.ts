@@ -1,6 +1,8 @@
 /** Runs background work for attached SRs. Users start it for one SR, and timers for all. */
+import { isKind } from '../../src/smapi/errors.ts';
 import { messageOf } from '../../src/text/error-message.ts';
-import { type AttachedSr, getAttached, listAttached } from '../../volume/attached/attached.ts';
+import { type AttachedSr, findAttached, getAttached, listAttached } from '../../volume/attached/attached.ts';
+import { admitBackgroundTask } from '../../volume/tasks/background.ts';
 import { type Description, type Progress, runAsTask } from '../../volume/tasks/run.ts';
 import { UsageError } from '../command/index.ts';
 import { readOptions } from '../command/options.ts';
@@ -101,15 +103,21 @@ export async function workFor(
       const line = await runShownTask(
         { what: task, sr: sr.uuid, dbg: command },
         { stopped, terminal },
-        (progress) => work(sr, progress),
+        async (progress) => await work(await admitBackgroundTask(sr.uuid), progress),
       );
       print(`${sr.uuid}: ${line}`);
     } catch (error) {
-      const isFailure = !isForAll || !isExpected(error);
+      const isFailure = !isForAll || !(isExpected(error) || hasLeft(uuid, error));
       if (stopped.aborted || (srs.length === 1 && isFailure)) throw error;
       note(`${uuid}: ${messageOf(error)}`);
       hasFailed ||= isFailure;
     }
   }
   if (hasFailed) throw new Error(failure);
+}
+
+/** Whether an SR was refused because it leaves this host, or has left it. A damaged record gives the same error. */
+function hasLeft(uuid: string, error: unknown): boolean {
+  if (!isKind(error, 'Sr_not_attached')) return false;
+  return findAttached(uuid) !== undefined || !listAttached().includes(uuid);
 }

@@ -1,10 +1,12 @@
 /** Garbage collection beside others who want the same images. */
 import { once } from 'node:events';
-import { closeSync, openSync, readFileSync, writeSync } from 'node:fs';
+import { closeSync, openSync, readFileSync, writeFileSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, it } from 'vitest';
 import { readQcow2Header } from '../../formats/qcow2/header.ts';
+import { tryLock } from '../../src/locks/flock.ts';
+import { listProcesses, openFiles } from '../../src/proc.ts';
 import { catalogLockFile } from '../../volume/layout/sr-folder.ts';
 import { gfs2Sr } from '../support/command-line.ts';
 import { checkConsistent } from '../support/consistency.ts';
@@ -178,4 +180,36 @@ it('ends when its SR is detached, and shows what there is to do', async () => {
   expect((await slow).exitCode).toBe(1);
   await host.attachSr();
   expect(await collectGarbage(host)).toContain('1 images merged');
+});
+
+it.each(['SR.detach', 'SR.destroy'] as const)('does not start during %s', async (name) => {
+  using host = new VolumeHost();
+  const sr = await host.makeSr();
+  // The call waits for the catalog, after it has looked for tasks.
+  const file = catalogLockFile(host.path);
+  const catalog = openSync(file, 'r');
+  expect(tryLock(catalog, 'exclusive')).toBe(true);
+  const call = host.call(name, { sr });
+  try {
+    const waits = (pid: number): boolean => pid !== process.pid && openFiles(pid).includes(file);
+    while (!listProcesses().some(waits)) await sleep(20);
+    const stderr = expect.stringContaining(`The SR ${sr} is being detached or destroyed`);
+    const ended = await Promise.all([
+      runCollector(host),
+      gfs2Sr(['gc', 'run', '--all'], host.environment),
+      gfs2Sr(['sr', 'trim', '--all'], host.environment),
+    ]);
+    expect(ended).toMatchObject([1, 0, 0].map((exitCode) => ({ exitCode, stderr })));
+  } finally {
+    closeSync(catalog);
+    await call;
+  }
+  expect(await host.call('Plugin.ls', {})).toEqual([]);
+});
+
+it('fails with --all if the record of an SR is damaged', async () => {
+  using host = new VolumeHost();
+  const sr = await host.makeSr();
+  writeFileSync(join(host.environment.GFS2_SR_RUN_DIR, 'sr', `${sr}.json`), '{');
+  expect((await gfs2Sr(['gc', 'run', '--all'], host.environment)).exitCode).toBe(1);
 });

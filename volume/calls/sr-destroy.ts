@@ -1,5 +1,5 @@
 import type { Handler } from '../../src/smapi/interface.ts';
-import { findAttached, getAttached } from '../attached/attached.ts';
+import { type AttachedSr, findAttached, getAttached } from '../attached/attached.ts';
 import { forgetAttached } from '../attached/record.ts';
 import { isUnreachable } from '../catalog/errors.ts';
 import { destroySharedSecrets, hasSecrets } from '../config/secrets.ts';
@@ -13,8 +13,11 @@ import { loadProvider } from '../providers/index.ts';
  */
 export const destroy: Handler<'SR.destroy'> = async ({ sr }) => {
   const attached = getAttached(sr);
-  const { stopBackgroundTasks } = await import('../tasks/background.ts');
-  await stopBackgroundTasks(attached.uuid);
+  const { withoutBackgroundTasks } = await import('../tasks/background.ts');
+  await withoutBackgroundTasks(attached.uuid, () => destroyAttached(attached));
+};
+
+async function destroyAttached(attached: AttachedSr): Promise<void> {
   const provider = await loadProvider(attached.provider);
   try {
     await provider.destroy(attached);
@@ -27,4 +30,4 @@ export const destroy: Handler<'SR.destroy'> = async ({ sr }) => {
   }
   if (hasSecrets(attached.configuration)) await destroySharedSecrets(attached.uuid);
   forgetAttached(attached.uuid);
-};
+}

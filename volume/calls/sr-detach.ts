@@ -1,4 +1,3 @@
-import { isKind } from '../../src/smapi/errors.ts';
 import type { Handler } from '../../src/smapi/interface.ts';
 import { type AttachedSr, findAttached } from '../attached/attached.ts';
 import { forgetAttached } from '../attached/record.ts';
@@ -20,17 +19,10 @@ async function findHalfAttached(uuid: string): Promise<AttachedSr | undefined> {
 export const detach: Handler<'SR.detach'> = async ({ sr }) => {
   const attached = findAttached(sr) ?? (await findHalfAttached(sr.toLowerCase()));
   if (attached === undefined) return;
-  const { stopBackgroundTasks } = await import('../tasks/background.ts');
-  await stopBackgroundTasks(attached.uuid);
-  const provider = await loadProvider(attached.provider);
-  try {
-    await provider.detach(attached);
-  } catch (error) {
-    if (!isKind(error, 'SRInUse')) throw error;
-    // A timer may have started a task meanwhile. That task may have ended by now, so its absence proves nothing.
-    await stopBackgroundTasks(attached.uuid);
-    await provider.detach(attached);
-  }
-  removeUnusedCopies();
-  forgetAttached(attached.uuid);
+  const { withoutBackgroundTasks } = await import('../tasks/background.ts');
+  await withoutBackgroundTasks(attached.uuid, async () => {
+    await (await loadProvider(attached.provider)).detach(attached);
+    removeUnusedCopies();
+    forgetAttached(attached.uuid);
+  });
 };
