@@ -220,6 +220,16 @@ export async function reconcile<R extends ActivationRecord, Server>(
   const record = state.read();
   if (record === undefined) return undefined;
   const server = await driver.find(disk, record);
+  return await reconcileFound(driver, disk, state, { record, server }, lossy);
+}
+
+async function reconcileFound<R extends ActivationRecord, Server>(
+  driver: DiskDriver<R, Server>,
+  disk: Disk,
+  state: ActivationState<R>,
+  { record, server }: ActiveDisk<R, Server | undefined>,
+  lossy: boolean,
+): Promise<ActiveDisk<R, Server> | undefined> {
   if (server !== undefined && driver.serves(server) && record.domains.length > 0) {
     if (driver.settle === undefined) return { record, server };
     await tolerate(lossy, async () => await driver.settle?.(disk, record, state));
@@ -233,7 +243,7 @@ export async function reconcile<R extends ActivationRecord, Server>(
 }
 
 /**
- * The same for callers that neither activate nor release the disk. Keeps the record of a disk whose process has died under its users,
+ * {@link reconcile} for callers that neither activate nor release the disk. Keeps the record of a disk whose process has died under its users,
  * because the host reports that until the disk is released.
  */
 export async function findActive<R extends ActivationRecord, Server>(
@@ -242,9 +252,11 @@ export async function findActive<R extends ActivationRecord, Server>(
   state: ActivationState<R>,
 ): Promise<ActiveDisk<R, Server> | undefined> {
   const record = state.read();
-  const isUsed = driver.processOf !== undefined && record !== undefined && record.domains.length > 0;
-  if (isUsed && (await driver.find(disk, record)) === undefined) return undefined;
-  return await reconcile(driver, disk, state);
+  if (record === undefined) return undefined;
+  // The process can die at any time, so a second search could contradict this one.
+  const server = await driver.find(disk, record);
+  if (server === undefined && driver.processOf !== undefined && record.domains.length > 0) return undefined;
+  return await reconcileFound(driver, disk, state, { record, server }, false);
 }
 
 /** Removes the record of a disk whose server has stopped, and the disk's other files. */

@@ -2,6 +2,7 @@
 import { closeSync, openSync, readFileSync, statSync, truncateSync, writeFileSync, writeSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import type { Volume } from '../../src/smapi/interface.ts';
+import { killDiskProcesses } from '../datapath/host.ts';
 import { gfs2Sr } from '../support/command-line.ts';
 import { fill } from '../support/disk.ts';
 import { imageOf } from '../support/volume-host.ts';
@@ -133,7 +134,7 @@ it('a dead disk is a problem until it is released, whatever is done with its vol
   const volume = await host.makeVolume(BigInt(16 * MiB));
   const guest = await guests.start(volume);
   await guest.write(1, 0);
-  guests.kill();
+  await killDiskProcesses(host.folder);
   await collectGarbage(host);
   await sr.snapshot(volume);
   await collectGarbage(host);
