@@ -1,6 +1,7 @@
 /** The map in front of a loop device. It refuses the discards of a preallocated image, because they would give its space away. */
 import { closeSync, writeFileSync } from 'node:fs';
 import { isPreallocated } from '../../formats/raw/preallocation.ts';
+import { waitsFor } from '../../src/call/deadline.ts';
 import { isBefore } from '../../src/kernel-version.ts';
 import { readText } from '../../src/proc.ts';
 import { PluginError } from '../../src/smapi/errors.ts';
@@ -33,8 +34,11 @@ const hasLoopKeys = isBefore(5, 16);
  */
 export async function createLoopMap(map: string, bound: BoundLoop): Promise<void> {
   refuseDiscardsBelow(bound);
+  waitsFor(`the flush device of the image ${bound.path}`);
   using flushes = await flushDeviceFor(bound.path, bound.loop);
+  waitsFor(`device-mapper to make the map of the image ${bound.path}`);
   await createMap(map, { ...asLower(bound), flushes }, false);
+  waitsFor(`the storage of the image ${bound.path}`);
   refuseDiscardsAbove(bound);
 }
 
