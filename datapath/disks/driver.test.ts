@@ -5,7 +5,11 @@ import { type DiskDriver, findActive, reconcile, recordedDisk } from './driver.t
 const used: ActivationRecord = { path: '/sr/image', mode: 'read-write', sharable: false, domains: ['1'] };
 const disk = recordedDisk('qcow2+file', 'key', used);
 
-/** A fake disk whose process dies after some searches have found it. */
+/**
+ * Makes a fake driver, and the state of a disk that is in use.
+ *
+ * @param searches how many searches find the disk's process before it dies.
+ */
 function fakeDisk(searches: number) {
   let record: ActivationRecord | undefined = used;
   const state: ActivationState<ActivationRecord> = {

@@ -243,8 +243,8 @@ async function reconcileFound<R extends ActivationRecord, Server>(
 }
 
 /**
- * {@link reconcile} for callers that neither activate nor release the disk. Keeps the record of a disk whose process has died under its users,
- * because the host reports that until the disk is released.
+ * Finds an active disk, for callers that neither activate nor release it. Works as {@link reconcile}, with one
+ * exception. If the process died while the disk was in use, the record stays, so that the host reports the loss.
  */
 export async function findActive<R extends ActivationRecord, Server>(
   driver: DiskDriver<R, Server>,
