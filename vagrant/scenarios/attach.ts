@@ -4,7 +4,7 @@ import { clusterRefusals } from './attach/cluster-refusals.ts';
 import { foreignFilesystems } from './attach/foreign-filesystems.ts';
 import { type KeptSr, keepData } from './attach/kept-sr.ts';
 import { lunsThatChange } from './attach/luns-that-change.ts';
-import { attachInEveryOrder, diskInTheWay, twiceAtOnce } from './attach/orders.ts';
+import { attachInEveryOrder, behindSlowCall, diskInTheWay, twiceAtOnce } from './attach/orders.ts';
 import { hostsThatStartAnew } from './attach/restarts.ts';
 import type { Scenario } from './scenario.ts';
 import { temporarySr } from './support/temporary-sr.ts';
@@ -35,6 +35,7 @@ export const attachAndDetach: Scenario = {
     });
     if (kept === undefined) return;
     await twiceAtOnce(stage, kept);
+    await behindSlowCall(stage, kept);
     await attachInEveryOrder(stage, kept);
     await diskInTheWay(stage, kept);
     await lunsThatChange(stage, kept);

@@ -38,6 +38,25 @@ export async function twiceAtOnce({ host, target, step }: Stage, kept: KeptSr): 
   });
 }
 
+/** Another call keeps the LUN for a minute, as a mount does that waits for a fence. `sleep` is a fake of that call. */
+export async function behindSlowCall({ host, target, step }: Stage, kept: KeptSr): Promise<void> {
+  const only = host(1);
+  const keepLuns = (): Promise<string> =>
+    only.sh(
+      'for file in /run/gfs2-iscsi-sr/lun/*.lock; do exec {fd}<"$file"; flock "$fd"; done; ' +
+        'setsid sleep 60 </dev/null >/dev/null 2>&1 &',
+    );
+  await step(`SR.attach and SR.detach behind a slow call on ${only.name}`, async () => {
+    await keepLuns();
+    await only.call('SR.attach', { configuration: kept.sr.configuration });
+    await expectData(only, kept);
+    await keepLuns();
+    await only.call('SR.detach', { sr: kept.sr.uuid });
+    await expectNoTraces(only, target);
+    return 'both wait, and succeed';
+  });
+}
+
 /** Hosts leave and come back one by one; each call is made twice. */
 export async function attachInEveryOrder({ hosts, host, target, step }: Stage, kept: KeptSr): Promise<void> {
   const { sr } = kept;

@@ -20,7 +20,7 @@ import { attempt, type ConnectedLun, connectLun } from './connect.ts';
 import { readSrContent } from './device-label.ts';
 import { stopAt } from './fault-points.ts';
 import { requireUsable } from './health.ts';
-import { withLunLock } from './lun-lock.ts';
+import { plugTimeout, withLunLock } from './lun-lock.ts';
 import { requireWholeLun } from './lun-size.ts';
 import { findLunUse, noteLunUse } from './lun-use.ts';
 import { describeThisHost, deviceSize, digestsOf, enter, refuseDuplicateInitiator } from './membership.ts';
@@ -50,7 +50,8 @@ export async function attachSr(configuration: Configuration, uuid: string): Prom
   });
   const extendDeadline = (): void => waitsFor('the LUN and its cluster', limit);
   extendDeadline();
-  return await withLunLock(scsiId, async () => {
+  const attach = async (): Promise<AttachedSr> => {
+    extendDeadline();
     refuseOtherProvider(uuid, provider);
     const { requireCluster } = await import('../../../cluster/index.ts');
     if (findMount(mountPath(uuid))?.type === 'gfs2') {
@@ -60,7 +61,8 @@ export async function attachSr(configuration: Configuration, uuid: string): Prom
       return attached(identity);
     }
     return attached(await connectAndMount(place, await askBusyDaemons(requireCluster), extendDeadline));
-  });
+  };
+  return await withLunLock(scsiId, attach, plugTimeout);
 }
 
 /** Only the provider that connected the LUN can disconnect it. */

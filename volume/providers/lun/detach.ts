@@ -11,7 +11,7 @@ import { attempt, disconnectLun } from './connect.ts';
 import { stopAt } from './fault-points.ts';
 import { explainWait, isWithdrawn } from './gfs2-state.ts';
 import { requireUsable } from './health.ts';
-import { withLunLock } from './lun-lock.ts';
+import { plugTimeout, withLunLock } from './lun-lock.ts';
 import { findLunUse, forgetLunUse } from './lun-use.ts';
 import { describeThisHost, deviceSize, enter, leave } from './membership.ts';
 import { unmountSr } from './mount.ts';
@@ -26,7 +26,7 @@ const limit = 240_000;
 /** Unmounts an SR on this host and disconnects its LUN. May be repeated after any interruption. */
 export async function detachSr(sr: AttachedSr): Promise<void> {
   const use = await lunOf(sr);
-  await withLunLock(use.scsiId, async () => {
+  const detach = async (): Promise<void> => {
     const mount = findMount(sr.path);
     if (mount?.type === 'gfs2') {
       await refuseWhileRunning(sr, 'the SR is detached');
@@ -34,7 +34,8 @@ export async function detachSr(sr: AttachedSr): Promise<void> {
       await depart(sr, use, mount.source);
     }
     await unmountAndRelease(use);
-  });
+  };
+  await withLunLock(use.scsiId, detach, plugTimeout);
 }
 
 /** Unmounts the SR, and disconnects its LUN. */

@@ -3,15 +3,26 @@ import { hostPaths } from '../../../src/host-paths.ts';
 import { withLockFile } from '../../../src/locks/lock-file.ts';
 
 /** Milliseconds that a call waits for another call that uses the same LUN on this host. */
-const timeout = 30_000;
+const defaultTimeout = 30_000;
+
+/**
+ * The same for SR.attach and SR.detach, whose failure leaves a PBD in the wrong state. It is longer than an attach
+ * waits for its mount.
+ */
+export const plugTimeout = 300_000;
 
 /**
  * Runs one call at a time that creates, attaches, detaches, destroys or grows an SR on a LUN of this host.
  * The holder may remove what earlier calls have left, because those calls are dead.
  *
+ * @param timeout milliseconds.
  * @throws PluginError `LockTimeout`.
  */
-export async function withLunLock<T>(scsiId: string, body: () => Promise<T>): Promise<T> {
+export async function withLunLock<T>(
+  scsiId: string,
+  body: () => Promise<T>,
+  timeout = defaultTimeout,
+): Promise<T> {
   // Hash the SCSI id, because the array chooses its text.
   const name = createHash('sha256').update(scsiId).digest('hex').slice(0, 32);
   return await withLockFile(`${hostPaths.run}/lun/${name}.lock`, timeout, 'the LUN', body);
