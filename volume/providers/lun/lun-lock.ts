@@ -6,8 +6,8 @@ import { withLockFile } from '../../../src/locks/lock-file.ts';
 const defaultTimeout = 30_000;
 
 /**
- * The same for SR.attach and SR.detach, whose failure leaves a PBD in the wrong state. It is longer than an attach
- * waits for its mount.
+ * Milliseconds that SR.attach and SR.detach wait for the LUN. If they give up, the admin must plug or unplug the PBD
+ * again. So they outlast an attach that waits 240 s for its mount.
  */
 export const plugTimeout = 300_000;
 
