@@ -110,9 +110,10 @@ async function startWatcher(): Promise<void> {
   for (const end = performance.now() + startTimeout; !isFreeSpaceWatched(); await sleep(5)) {
     if (!isOver && performance.now() < end) continue;
     const said = readText(watchPaths().log)?.split('\n').at(-1);
+    const silence = isOver ? 'it ended without a message' : `it was not ready after ${startTimeout / 1000} s`;
     throw new PluginError(
       'WatcherFailed',
-      `The process that pauses disks while their storage is full did not start (${said || 'it said nothing'}); see ${watchPaths().log} and the host's log, and repeat the call.`,
+      `The process that pauses disks while their storage is full did not start (${said || silence}); see ${watchPaths().log} and the host's log, and repeat the call.`,
     );
   }
 }
