@@ -6,6 +6,7 @@ import type { Scenario } from './scenario.ts';
 import { type Changes, changeCatalog, checkChanges } from './support/catalog-changes.ts';
 import { completeCluster, startCluster } from './support/cluster.ts';
 import { eventually } from './support/eventually.ts';
+import type { Host } from './support/host.ts';
 import { activate, attachSr, detachSr } from './support/sr.ts';
 import { createVolume, temporarySr } from './support/temporary-sr.ts';
 import { checkBlocks, startWriter } from './support/writer.ts';
@@ -13,7 +14,7 @@ import { checkBlocks, startWriter } from './support/writer.ts';
 const lun: LunName = { target: 'pool', number: 1 };
 /** Seconds of work before the power goes. Slow hosts work longer, until each has destroyed a volume. */
 const work = 30;
-/** Mebibytes of the volume that is destroyed right before the second power cut. */
+/** Mebibytes of the volume that is destroyed right before a power cut. */
 const destroyedSize = 400;
 
 export const powerOff: Scenario = {
@@ -98,24 +99,26 @@ export const powerOff: Scenario = {
       );
       return said.join('; ');
     });
-    await step('no power right after Volume.destroy', async () => {
+    const destroyAndCut = async (before?: (image: string) => Promise<void>): Promise<string> => {
       const free = async (): Promise<number> =>
         Number((await host(1).call('SR.stat', { sr: sr.uuid })).free_space) / 1_048_576;
-      const before = await free();
+      const atFirst = await free();
       const { key, uri } = await createVolume(host(1), sr, 'destroyed last', destroyedSize);
       const image = `${host(1).mountPoint(sr.uuid)}/images/${basename(new URL(uri[0] ?? '').pathname)}`;
       await host(1).sh('test -f "$1"; fallocate --length "$2"M "$1"; sync "$1"', [image, `${destroyedSize}`]);
+      await before?.(image);
       await host(1).call('Volume.destroy', { sr: sr.uuid, key });
       await Promise.all(machines.map((machine) => machine.powerCut()));
       await powerOn();
       await attachSr(hosts, sr);
       // Each host adds its changes to gfs2's count of free blocks only twice a minute.
       await eventually('the space of the volume is free', { within: 120 }, async () => {
-        const lost = before - (await free());
+        const lost = atFirst - (await free());
         assert(lost < destroyedSize / 2, `${Math.round(lost)} MiB are lost`);
       });
       return `its ${destroyedSize} MiB are free`;
-    });
+    };
+    await step('no power right after Volume.destroy', () => destroyAndCut());
     await step('work goes on, and the filesystem is whole', async () => {
       for (const each of hosts) {
         const { key } = await createVolume(each, sr, `after it, by ${each.name}`, 1);
@@ -126,5 +129,16 @@ export const powerOff: Scenario = {
       assert.doesNotMatch(said, /bad|wrong|error|fix|mismatch|inconsisten/i);
       return 'fsck.gfs2 -n finds nothing';
     });
+    // Garbage collection opens each new image for a moment. gfs2 leaves the freeing to the last host that has it open.
+    await step('no power right after Volume.destroy, while host2 has the image open', async () => {
+      await attachSr(hosts, sr);
+      return await destroyAndCut((image) => keepOpen(host(2), image));
+    });
   },
 };
+
+/** Has a process keep a file open until its host stops. */
+async function keepOpen(host: Host, file: string): Promise<void> {
+  const service = ['systemd-run', '--service-type=notify', '--property=NotifyAccess=all'];
+  await host.exec([...service, 'sh', '-c', 'exec 3<"$0"; systemd-notify --ready; exec sleep infinity', file]);
+}

@@ -4,7 +4,7 @@
  * gfs2 frees them when the last descriptor is closed, and commits that up to 30 s later. Unlike local filesystems, it
  * does not repeat a lost freeing when it replays the journal. The space would then count as used.
  */
-import { fstatSync, utimesSync } from 'node:fs';
+import { fstatSync, truncateSync, utimesSync } from 'node:fs';
 import { syncDirectory } from '../../src/atomic-file.ts';
 import { log } from '../../src/posix/log.ts';
 import { messageOf } from '../../src/text/error-message.ts';
@@ -16,6 +16,22 @@ export function mayBeRemoved(fd: number): boolean {
     return fstatSync(fd).nlink === 0;
   } catch {
     return true;
+  }
+}
+
+/**
+ * Frees the blocks of an open image now, if it has no name left. No process may need its data.
+ *
+ * Otherwise gfs2 can leave that to another host, whose journal this host cannot commit. Linux 6.1 does so if that host
+ * has the image open, and 4.19 even if it has only cached the inode. A failure is only logged, because closing frees
+ * the blocks, too.
+ */
+export function emptyRemovedImage(fd: number, file: string): void {
+  try {
+    // The descriptor is read-only.
+    if (fstatSync(fd).nlink === 0) truncateSync(`/proc/self/fd/${fd}`);
+  } catch (error) {
+    log('warning', `the removed image ${file} was not emptied: ${messageOf(error)}`);
   }
 }
 

@@ -17,7 +17,7 @@ import { type AttachedSr, imagesAreLocal } from '../attached/attached.ts';
 import type { Intent } from '../catalog/intents.ts';
 import type { VolumeRow } from '../catalog/volumes.ts';
 import { imageFile } from '../layout/sr-folder.ts';
-import { commitFreedBlocks, mayBeRemoved } from './freed-blocks.ts';
+import { commitFreedBlocks, emptyRemovedImage, mayBeRemoved } from './freed-blocks.ts';
 import { describeVolume, volumesInUse } from './in-use.ts';
 import { volumeUri } from './uri.ts';
 
@@ -44,6 +44,7 @@ export class VolumeInUseElsewhere extends PluginError {
 /** A locked image. */
 interface AcquiredImage {
   readonly use: ImageUse;
+  readonly purpose: Purpose;
   /** The descriptor of the open image. Undefined if its file is missing. */
   readonly fd: number | undefined;
 }
@@ -52,6 +53,7 @@ interface AcquiredImage {
 export class ImageLocks implements Disposable {
   readonly #sr: AttachedSr;
   readonly #acquired = new Map<string, AcquiredImage>();
+  readonly #unneeded: Intent[] = [];
 
   constructor(sr: AttachedSr) {
     this.#sr = sr;
@@ -75,7 +77,7 @@ export class ImageLocks implements Disposable {
       fd === undefined ? [] : uuidsOfChain(place.file, image.format);
     if ((await interruptMerges(place, purpose === 'change', listChain)) !== undefined) return false;
     taken.move();
-    this.#acquired.set(image.uuid, { use, fd });
+    this.#acquired.set(image.uuid, { use, purpose, fd });
     return true;
   }
 
@@ -113,11 +115,20 @@ export class ImageLocks implements Disposable {
     return fd !== undefined && fstatSync(fd).nlink > 0;
   }
 
+  /** Notes locked images whose data no process needs, not even as the parent of another image. */
+  discardData(images: readonly Intent[]): void {
+    this.#unneeded.push(...images);
+  }
+
   /** Releases the locks. This also frees the blocks of removed images, which takes long for big images. */
   [Symbol.dispose](): void {
     const acquired = [...this.#acquired.values()];
     const needsCommit =
       !imagesAreLocal(this.#sr) && acquired.some(({ fd }) => fd !== undefined && mayBeRemoved(fd));
+    for (const image of needsCommit ? this.#unneeded : []) {
+      const { purpose, fd } = this.#acquired.get(image.uuid) ?? {};
+      if (purpose === 'change' && fd !== undefined) emptyRemovedImage(fd, imageFile(this.#sr.path, image));
+    }
     for (const { use, fd } of acquired) {
       use[Symbol.dispose]();
       if (fd !== undefined) closeSync(fd);

@@ -18,7 +18,7 @@ import {
   setParent,
   setPhysicalSize,
 } from '../catalog/images.ts';
-import { addIntent, markLongRunning, removeIntent } from '../catalog/intents.ts';
+import { addIntent, listIntents, markLongRunning, removeIntent } from '../catalog/intents.ts';
 import type { CatalogWriter } from '../catalog/locked.ts';
 import { findVolumeAttribute } from '../catalog/volume-attribute.ts';
 import { allocatedSize } from '../images/allocation.ts';
@@ -105,6 +105,8 @@ export async function changeTree(
     stopAt(change.call, 'removed', index);
     removeIntent(database, image);
   }
+  // An image with an intent may be a destroyed one that a process still reads, together with its removed ancestors.
+  if (dropped.length > 0 && listIntents(database).length === 0) locks.discardData(dropped);
 }
 
 async function prepareAndCommit(
