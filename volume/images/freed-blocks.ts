@@ -20,11 +20,12 @@ export function mayBeRemoved(fd: number): boolean {
 }
 
 /**
- * Frees the blocks of an open image now, if it has no name left. No process may need its data.
+ * Frees the blocks of an open image now, if it has no name left. Other readers of the file lose its data.
  *
- * Otherwise gfs2 can leave that to another host, whose journal this host cannot commit. Linux 6.1 does so if that host
- * has the image open, and 4.19 even if it has only cached the inode. A failure is only logged, because closing frees
- * the blocks, too.
+ * Closing is not enough: gfs2 leaves the freeing to any other host that has the image open. In Linux 4.19, a cached
+ * inode counts as open. This host cannot commit the journal of that host.
+ *
+ * A failure is only logged, because the last close still frees the blocks.
  */
 export function emptyRemovedImage(fd: number, file: string): void {
   try {

@@ -115,7 +115,10 @@ export class ImageLocks implements Disposable {
     return fd !== undefined && fstatSync(fd).nlink > 0;
   }
 
-  /** Notes locked images whose data no process needs, not even as the parent of another image. */
+  /**
+   * On a shared SR, empties these removed images when their locks are released. The caller makes sure that no process
+   * reads them through a child.
+   */
   discardData(images: readonly Intent[]): void {
     this.#unneeded.push(...images);
   }
