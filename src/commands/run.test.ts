@@ -35,3 +35,10 @@ it.each([
     timedOut: true,
   });
 });
+
+it("names the cause that stands before dmsetup's last line", async () => {
+  const script = 'printf "resume ioctl failed: Invalid argument\\nCommand failed.\\n" >&2; exit 1';
+  await expect(run('sh', ['-c', script])).rejects.toThrow(
+    'sh failed with exit code 1: resume ioctl failed: Invalid argument',
+  );
+});

@@ -124,7 +124,7 @@ function stuckState(pid: number | undefined): StuckState | undefined {
 /**
  * Runs a command without a shell, in the C locale, and waits for it.
  *
- * @throws CommandError with the command, its exit code and the last line of its stderr; the reason of an
+ * @throws CommandError with the command, its exit code and the last cause in its stderr; the reason of an
  * aborted `signal`.
  */
 export async function run(
@@ -183,7 +183,8 @@ export async function run(
     throw new CommandError(`${command} ${why}.`, undefined, result.stderr);
   }
   if (!(options.expect ?? [0]).includes(result.exitCode)) {
-    const said = result.stderr.split('\n').findLast((line) => line.trim() !== '');
+    // dmsetup ends each failure with this line, and gives the cause before it.
+    const said = result.stderr.split('\n').findLast((line) => !['', 'Command failed.'].includes(line.trim()));
     throw new CommandError(
       `${command} failed with exit code ${result.exitCode}${said === undefined ? '' : `: ${said.trim()}`}`,
       result.exitCode,
