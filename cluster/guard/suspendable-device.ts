@@ -12,7 +12,9 @@ import { readArraySpace } from '../../src/array-space.ts';
 import { run } from '../../src/commands/run.ts';
 import { privateUuid } from '../../src/private-map.ts';
 import { listFolder, readText } from '../../src/proc.ts';
+import { PluginError } from '../../src/smapi/errors.ts';
 import { waitUntil } from '../../src/wait.ts';
+import { askMonitor } from './requests.ts';
 
 /** How the names of these devices begin. */
 const prefix = 'gfs2-sr-';
@@ -24,6 +26,9 @@ const suspendTimeout = 3_600_000;
 /** Milliseconds for which a busy udev may take to make a link in /dev/mapper, and between two checks. */
 const linkTimeout = 120_000;
 const linkPause = 50;
+/** Milliseconds for which the monitor may take to resume a device, and between two checks. */
+const resumeTimeout = 30_000;
+const resumePause = 500;
 
 /**
  * Creates the device of a LUN, in the place of an unused one.
@@ -63,7 +68,13 @@ export async function removeSuspendable(scsiId: string): Promise<void> {
 
 /** Makes all requests to a LUN wait. */
 export async function suspendIo(scsiId: string): Promise<void> {
-  if (findDevice(scsiId) !== undefined && !isSuspended(scsiId)) await suspend(nameOf(scsiId));
+  if (findDevice(scsiId) === undefined || isSuspended(scsiId)) return;
+  try {
+    await suspend(nameOf(scsiId));
+  } catch (error) {
+    // If two processes suspend the device at once, the kernel refuses the second.
+    if (!isSuspended(scsiId)) throw error;
+  }
 }
 
 /** Does the same by the number of the mounted device, such as `253:3`. Does nothing for other devices. */
@@ -90,23 +101,39 @@ async function suspend(name: string): Promise<void> {
   await run('dmsetup', ['suspend', '--nolockfs', '--noflush', name], { timeout: suspendTimeout });
 }
 
-/** Resumes the I/O to a LUN, unless its array has no space. */
+/** Resumes the I/O to a LUN, unless its array has no space. For the monitor alone. */
 export async function resumeIo(scsiId: string): Promise<void> {
   if (!isSuspended(scsiId)) return;
   const device = deviceNumberOf(scsiId) ?? '';
   if (readArraySpace(device)?.refusal === undefined) await dmsetup('resume', nameOf(scsiId));
 }
 
-/** Makes the device as large as its LUN. */
+/**
+ * Makes the device as large as its LUN. A new table applies when the device is resumed. Only the monitor resumes it, because only the
+ * monitor knows whether this host may write.
+ *
+ * @throws PluginError `SRUnavailable` if the monitor keeps the device suspended; as `askMonitor`.
+ */
 export async function growSuspendable(scsiId: string): Promise<void> {
   const device = findDevice(scsiId);
   if (device === undefined) return;
   const [below = ''] = listFolder(`/sys/block/${device}/slaves`);
+  const hasGrown = (): boolean => sectorsOf(device) === sectorsOf(below);
+  if (hasGrown()) return;
+  // Without a monitor, the device would stay suspended.
+  await askMonitor({ call: 'list' }, resumeTimeout);
   await dmsetup('load', nameOf(scsiId), '--table', tableOn(below));
-  // A suspended device gets its new size when it is resumed.
-  if (isSuspended(scsiId)) return;
-  await suspendIo(scsiId);
-  await resumeIo(scsiId);
+  const applyTable = async (): Promise<boolean> => {
+    if (hasGrown()) return true;
+    await suspendIo(scsiId);
+    await askMonitor({ call: 'check', scsiId }, resumeTimeout);
+    return hasGrown();
+  };
+  if (await waitUntil(applyTable, { timeout: resumeTimeout, every: resumePause })) return;
+  throw new PluginError(
+    'SRUnavailable',
+    `The SR cannot be grown now, because this host has suspended its writes to the LUN ${scsiId}. Repeat this after the SR has recovered.`,
+  );
 }
 
 /** The number of a LUN's device, such as `253:3`. */
@@ -131,8 +158,12 @@ export function nameOf(scsiId: string): string {
   return `${prefix}${createHash('sha256').update(scsiId).digest('hex').slice(0, 16)}`;
 }
 
+function sectorsOf(device: string): string | undefined {
+  return readText(`/sys/class/block/${device}/size`);
+}
+
 function tableOn(device: string): string {
-  return `0 ${readText(`/sys/class/block/${device}/size`)} linear /dev/${device} 0`;
+  return `0 ${sectorsOf(device)} linear /dev/${device} 0`;
 }
 
 async function dmsetup(...words: readonly string[]): Promise<void> {
