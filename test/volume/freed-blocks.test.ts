@@ -79,7 +79,7 @@ describe.each(['raw', 'qcow2'])('in an SR of %s images', (format) => {
 
 const rounds = Number(process.env.GFS2_SR_HAMMER_ROUNDS ?? 100);
 
-it(`a disk that starts while its chain is destroyed reads all data or is refused, in ${rounds} rounds`, {
+it(`a reader that locks a chain during its removal gets all data or is refused, in ${rounds} rounds`, {
   ...long,
   timeout: rounds * 10_000,
 }, async () => {
@@ -97,7 +97,7 @@ it(`a disk that starts while its chain is destroyed reads all data or is refused
       [newer, older].map(imageOf).map((file) => [file, crc32(readFileSync(file))]),
     );
     const answered = once(reader, 'message');
-    // A call waits for a short reader. One that outlasts the calls has its parent removed.
+    // A call waits for a short reader. One that outlasts the calls can have its parent removed.
     const outlasts = round % 3 === 0;
     const [delay, pause] = [Math.random() * shortest, outlasts ? undefined : Math.random() * shortest];
     reader.send({ file: imageOf(newer), delay, pause } satisfies Read);
